@@ -123,6 +123,24 @@ async fn the_guide_to_slow_calls_tests_its_job_with_prepared_answers() -> Result
     .await
 }
 
+#[tokio::test]
+async fn the_guide_to_answers_works() -> Result<()> {
+    let (script, promised) = script("connect/answers.md", "Python")?;
+    assert_eq!(promised.len(), 3);
+
+    let script = format!("millrace runtimes build python\nmillrace standalone &\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "answers").await
+}
+
+#[tokio::test]
+async fn the_guide_to_receiving_webhooks_checks_a_signature() -> Result<()> {
+    let (script, promised) = script("connect/receiving-webhooks.md", "Python")?;
+    assert_eq!(promised.len(), 2);
+
+    let script = format!("millrace runtimes build python\nmillrace standalone &\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "receiving-webhooks").await
+}
+
 async fn follow_guide_to_source_files(language: &str) -> Result<()> {
     let (script, promised) = script("write/source.md", language)?;
     assert_eq!(promised.len(), 2);

@@ -27,6 +27,7 @@ use clients::{Doors, Posted};
 use harms::Harm;
 
 const CLIENTS: u64 = 3;
+const CALLERS: usize = 2;
 const ACCEPTANCE_STORIES: u64 = 20;
 
 /// Detects dead and silent TaskManagers sooner than by default.
@@ -82,6 +83,8 @@ async fn tell(seed: u64, folder: &std::path::Path) -> Result<()> {
     let ends = Arc::new(AtomicBool::new(false));
     let post = |client| tokio::spawn(clients::post(Arc::clone(&doors), client, seed, Arc::clone(&ends)));
     let posting: Vec<_> = (0..CLIENTS).map(post).collect();
+    let call = |caller| tokio::spawn(clients::call(Arc::clone(&doors), caller, Arc::clone(&ends)));
+    let calling: Vec<_> = (0..CALLERS).map(call).collect();
     let (sender, seen) = watch::channel(Vec::new());
     let following = tokio::spawn(clients::follow(Arc::clone(&doors), sender));
     // A client that has failed says why below.
@@ -100,13 +103,17 @@ async fn tell(seed: u64, folder: &std::path::Path) -> Result<()> {
     for client in posting {
         posted.extend(client.await??);
     }
+    let mut records = Vec::new();
+    for caller in calling {
+        records.extend(caller.await??);
+    }
 
     let input = read(user, "in").await?;
     for (numbers, records) in &posted {
         let stored = input.get(numbers.start as usize..numbers.end as usize);
         ensure!(stored == Some(&records[..]), "the records {numbers:?} are not those that were acknowledged");
     }
-    let records: Vec<String> = posted.into_iter().flat_map(|(_, records)| records).collect();
+    records.extend(posted.into_iter().flat_map(|(_, records)| records));
     each_once("in", &records, &input)?;
     let all_came = has_seen(records.len()).await;
     // Whatever would come twice has come after two more checkpoints.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_protocol::{CheckpointAck, SubtaskSnapshot};
+use millrace_protocol::{CheckpointAck, OperatorSnapshot, SubtaskSnapshot};
 use millrace_types::{AttemptId, CheckpointId, JobId, VertexId};
 
 use crate::rows::{Record, Split};
@@ -116,8 +116,15 @@ impl Ledger {
     pub(crate) fn check_unchanged(&mut self, job: JobId, checkpoint: CheckpointId, stored: Option<CheckpointId>) {
         let stored = stored.and_then(|stored| self.acknowledged.get(&stored));
         for (attempt, snapshot) in self.acknowledged[&checkpoint].iter().filter(|(attempt, _)| attempt.job == job) {
-            let durable = stored.and_then(|snapshots| snapshots.get(attempt));
-            assert_eq!(Some(snapshot), durable, "{checkpoint} has changes, and is announced without a pointer");
+            let mut durable = stored.and_then(|snapshots| snapshots.get(attempt)).cloned();
+            if let Some(durable) = &mut durable {
+                drop_committed_output(durable, snapshot);
+            }
+            assert_eq!(
+                Some(snapshot),
+                durable.as_ref(),
+                "{checkpoint} has changes, and is announced without a pointer"
+            );
         }
         self.durable.insert((job, checkpoint));
     }
@@ -126,4 +133,15 @@ impl Ledger {
     pub(crate) fn had_finished(&self, checkpoint: CheckpointId, attempt: AttemptId) -> Option<bool> {
         Some(self.acknowledged.get(&checkpoint)?.get(&attempt)?.finished)
     }
+}
+
+/// Removes the output from a stored snapshot that its sinks no longer have in a later one.
+fn drop_committed_output(stored: &mut SubtaskSnapshot, later: &SubtaskSnapshot) {
+    stored.operators.retain(|uid, operator| {
+        let later = later.operators.get(uid);
+        if later.is_none_or(|later| later.committables.is_empty()) {
+            operator.committables.clear();
+        }
+        later.is_some() || *operator != OperatorSnapshot::default()
+    });
 }

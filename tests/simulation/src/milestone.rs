@@ -12,6 +12,8 @@ pub enum Milestone {
     MovedQuietly,
     /// A checkpoint completed without a write.
     Unchanged,
+    /// A job with pending output was allowed a checkpoint beyond those that it had saved up.
+    TurnGranted,
     /// A move was aborted.
     MoveAborted,
     /// A draining TaskManager became empty.
@@ -34,11 +36,12 @@ pub enum Milestone {
 }
 
 impl Milestone {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Moved,
         Self::MovedWithoutCheckpoints,
         Self::MovedQuietly,
         Self::Unchanged,
+        Self::TurnGranted,
         Self::MoveAborted,
         Self::Emptied,
         Self::DrainTimedOut,

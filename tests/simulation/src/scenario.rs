@@ -321,7 +321,7 @@ impl Scenario {
         };
         let adaptive = Some(adaptive).filter(|_| protocol == Protocol::Adaptive);
         let mut scenario = Self {
-            options: JobOptions { adaptive, ..any.options },
+            options: JobOptions { adaptive, commits_cheaply: false, ..any.options },
             shape,
             second_region: protocol == Protocol::Commits,
             exactly_once: true,
@@ -411,6 +411,7 @@ fn checkpoint_options(rng: &mut Rng, exactly_once: bool, unaligned: bool) -> Che
     // A job that restarts whenever the shortest timeout expires may never finish.
     let tolerable = if timeout_ms == 150 { [1_000; 4] } else { [1_000, 1_000, 2, 0] };
     CheckpointOptions {
+        interval_ms_min: 5,
         interval_ms: Some(rng.between(10, 60)),
         timeout_ms,
         progress_extends_timeout: true,
@@ -428,11 +429,14 @@ fn checkpoint_options(rng: &mut Rng, exactly_once: bool, unaligned: bool) -> Che
 }
 
 fn job_options(rng: &mut Rng) -> JobOptions {
+    let persist_retry_ms = rng.between(5, 30);
     JobOptions {
+        // A draw of its own would change the scenarios whose steps `tests/crashes.rs` counts.
+        commits_cheaply: persist_retry_ms.is_multiple_of(3),
         exceptions_max: 1,
         cancel_retry_ms: 40,
         cancel_timeout_ms: 400,
-        persist_retry_ms: rng.between(5, 30),
+        persist_retry_ms,
         attempts_max: 2,
         restart_strategy: RestartStrategy::FixedDelay { attempts: 1_000_000, delay_ms: rng.one_of(&[0, 5, 40]) },
         restart_seed: 0,

@@ -38,12 +38,16 @@ impl<'a> Pipe<'a> {
 
     /// Writes its bundle into a folder.
     pub fn write(&self, folder: &Path) -> Result<PathBuf> {
+        write_bundle(folder, &self.graph())
+    }
+
+    /// Returns its nodes and its edge in the syntax of `millrace.toml`.
+    pub fn graph(&self) -> String {
         let Self { from: (source, reading), to: (sink, writing), partitioning, format } = self;
-        let graph = format!(
+        format!(
             "[graph.nodes.from]\nnative-source = {{ connector = {source:?}, options = {{ {reading} }} }}\n\
              [graph.nodes.to]\nnative-sink = {{ connector = {sink:?}, options = {{ {writing} }} }}\n\
              [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = {partitioning:?}\nformat = {format:?}\n"
-        );
-        write_bundle(folder, &graph)
+        )
     }
 }

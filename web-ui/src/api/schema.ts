@@ -57,6 +57,11 @@ export type components = {
             jobId: string;
             resource: components["schemas"]["Resource"];
         };
+        AnswerQuery: {
+            answer?: string | null;
+            match?: string | null;
+            wait?: string | null;
+        };
         Appended: {
             first: number;
             next: number;
@@ -957,6 +962,13 @@ export type components = {
             limit?: number | null;
             output?: string | null;
         };
+        PendingAnswer: {
+            first: number;
+            message: string;
+            next: number;
+            repeated: boolean;
+            url: string;
+        };
         PlanChain: {
             max_parallelism: number;
             operators: components["schemas"]["PlanOperator"][];
@@ -1037,9 +1049,11 @@ export type components = {
             used?: number | null;
         };
         ReadQuery: {
+            equals?: string | null;
             follow?: boolean;
             from?: number | null;
             limit?: number | null;
+            match?: string | null;
         };
         ReadQuery2: {
             follow?: boolean;
@@ -1375,11 +1389,16 @@ export type components = {
             targetDirectory?: string | null;
             triggerId?: string | null;
         };
+        /** @enum {string} */
+        StreamFormat: "text" | "json";
         StreamInfo: {
             bytes: number;
             "created-at": number;
             error?: string | null;
             first: number;
+            format?: components["schemas"]["StreamFormat"];
+            headers?: string[] | null;
+            "key-header"?: string | null;
             name: string;
             next: number;
             "retention-ms": number;
@@ -1388,7 +1407,10 @@ export type components = {
             streams: components["schemas"]["StreamInfo"][];
         };
         StreamSettings: {
-            "retention-ms": number;
+            format?: components["schemas"]["StreamFormat"] | null;
+            headers?: string[] | null;
+            "key-header"?: string | null;
+            "retention-ms"?: number | null;
         };
         SubtaskAccumulators: {
             attempt: number;
@@ -1852,6 +1874,7 @@ export type AlertInfo = components['schemas']['AlertInfo'];
 export type AlertList = components['schemas']['AlertList'];
 export type AlignmentSpread = components['schemas']['AlignmentSpread'];
 export type AllocatedSlot = components['schemas']['AllocatedSlot'];
+export type AnswerQuery = components['schemas']['AnswerQuery'];
 export type Appended = components['schemas']['Appended'];
 export type ApplicationDetails = components['schemas']['ApplicationDetails'];
 export type ApplicationException = components['schemas']['ApplicationException'];
@@ -1997,6 +2020,7 @@ export type ParallelismRange = components['schemas']['ParallelismRange'];
 export type PeekedRecord = components['schemas']['PeekedRecord'];
 export type PeekedRecords = components['schemas']['PeekedRecords'];
 export type PeekQuery = components['schemas']['PeekQuery'];
+export type PendingAnswer = components['schemas']['PendingAnswer'];
 export type PlanChain = components['schemas']['PlanChain'];
 export type PlanInput = components['schemas']['PlanInput'];
 export type PlanNode = components['schemas']['PlanNode'];
@@ -2063,6 +2087,7 @@ export type StatefulOperator = components['schemas']['StatefulOperator'];
 export type StateQuery = components['schemas']['StateQuery'];
 export type StateReport = components['schemas']['StateReport'];
 export type StopRequest = components['schemas']['StopRequest'];
+export type StreamFormat = components['schemas']['StreamFormat'];
 export type StreamInfo = components['schemas']['StreamInfo'];
 export type StreamList = components['schemas']['StreamList'];
 export type StreamSettings = components['schemas']['StreamSettings'];

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
+use axum::http::Method;
 use millrace_jobmanager::JobInfo;
 use millrace_rest_api::{
     ApplicationDetails, ApplicationException, ApplicationExceptionHistory, ApplicationExceptions, ApplicationSummary,
@@ -125,7 +126,7 @@ async fn config(state: State<RestState>, tenant: Tenant, id: Path<String>) -> An
 
 /// `POST /applications/:id/cancel`.
 async fn cancel(tenant: Tenant, id: Path<String>) -> Result<Accepted<Empty>, RestError> {
-    cancel_by_get(tenant, id).await
+    cancel_by_get(Method::GET, tenant, id).await
 }
 
 /// `GET /jobs/:id/execution-result`.

@@ -29,6 +29,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tower::ServiceExt;
 
+use crate::cors::CrossOrigin;
 use crate::error::RestError;
 use crate::events::hub::Hub;
 use crate::group::group_info;
@@ -36,6 +37,7 @@ use crate::limits::Limits;
 use crate::open_ended::{self, is_open_ended};
 use crate::options::RestOptions;
 use crate::origin::{OF_PAGES, Pages};
+use crate::patience::Patience;
 use crate::state::RestState;
 use crate::tenant::changes_nothing;
 use crate::uploads::Uploads;
@@ -174,7 +176,7 @@ impl Gate {
         }
     }
 
-    async fn lead(&self, services: &Arc<Services>, request: Request) -> Response {
+    async fn lead(&self, services: &Arc<Services>, mut request: Request) -> Response {
         let checks_tokens = self.options.authentication && !services.access.waives_tokens();
         if request.headers().contains_key(NEEDS_TOKEN) && !checks_tokens {
             let text =
@@ -183,6 +185,8 @@ impl Gate {
         }
         let router = self.handlers_of(services).router;
         let reads = changes_nothing(request.method(), request.uri().path());
+        let (patience, _waiting) = Patience::new(self.stopping.subscribe());
+        request.extensions_mut().insert(patience);
         let work = services.spawn(router.oneshot(request));
         let finished = if reads {
             tokio::select! {
@@ -307,10 +311,22 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
     if let Some(answer) = page::answer(&request).or_else(|| openapi::answer(&request, || gate.document())) {
         return answer;
     }
+
+    if let Some(cross_origin) = CrossOrigin::admit(&mut request, &gate.options.stream_origins) {
+        let response = match CrossOrigin::preflight(&request) {
+            Some(response) => response,
+            None => route(&gate, request).await,
+        };
+        return cross_origin.share(response);
+    }
     if let Err(refused) = gate.pages.check_page(request.headers()) {
         return refused.into_response();
     }
-    if request.method() == Method::GET && request.uri().path() == "/ready" {
+    route(&gate, request).await
+}
+
+async fn route(gate: &Gate, request: Request) -> Response {
+    if is_get_or_head(&request) && request.uri().path() == "/ready" {
         return gate.readiness();
     }
     // Cloned, because a borrow held across an await would block changes of leadership.
@@ -333,7 +349,11 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
 
 fn is_group_status(request: &Request) -> bool {
     let path = request.uri().path();
-    request.method() == Method::GET && path.strip_prefix("/v1").unwrap_or(path) == "/cluster/members"
+    is_get_or_head(request) && path.strip_prefix("/v1").unwrap_or(path) == "/cluster/members"
+}
+
+fn is_get_or_head(request: &Request) -> bool {
+    matches!(*request.method(), Method::GET | Method::HEAD)
 }
 
 /// Returns the response for a request that had no effect. The client should retry.

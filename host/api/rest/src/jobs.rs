@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aide::axum::ApiRouter;
 use axum::Json;
+use axum::http::Method;
 use millrace_graph::slot_sharing_group_id;
 use millrace_job_core::{ExceptionEntry as Exception, JobView};
 use millrace_jobmanager::{DeclaredName, JobInfo, TenantDispatcher, visible_arguments};
@@ -289,6 +290,14 @@ async fn cancel(
 }
 
 /// `GET /jobs/:id/yarn-cancel`, for tools that support only GET.
-pub(crate) async fn cancel_by_get(tenant: Tenant, id: Path<String>) -> Result<Accepted<Empty>, RestError> {
+pub(crate) async fn cancel_by_get(
+    method: Method,
+    tenant: Tenant,
+    id: Path<String>,
+) -> Result<Accepted<Empty>, RestError> {
+    // Every `GET` route also gets `HEAD` requests, whose senders expect no effect.
+    if method == Method::HEAD {
+        return Err(RestError::bad_request("HEAD does not cancel a job: use GET"));
+    }
     cancel(tenant, id, Query(CancelQuery::default())).await
 }

@@ -223,7 +223,8 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
 /// Returns the response if the request is for the document.
 pub(crate) fn answer(request: &Request, document: impl FnOnce() -> Bytes) -> Option<Response> {
     let path = request.uri().path();
-    let is_asked = request.method() == Method::GET && path.strip_prefix("/v1").unwrap_or(path) == "/openapi.json";
+    let is_asked = matches!(*request.method(), Method::GET | Method::HEAD)
+        && path.strip_prefix("/v1").unwrap_or(path) == "/openapi.json";
     is_asked.then(|| ([(header::CONTENT_TYPE, "application/json")], document()).into_response())
 }
 
@@ -249,6 +250,7 @@ mod tests {
             tls: RestTls::default(),
             audit: None,
             allowed_origins: Vec::new(),
+            stream_origins: Vec::new(),
             upload_bytes_max: 1,
             scratch: std::path::PathBuf::new(),
             version: "1.2.3".to_owned(),
@@ -311,7 +313,7 @@ mod tests {
 
         let parameters = document["paths"]["/streams/{stream}"]["post"]["parameters"].as_array().unwrap();
         let names: Vec<_> = parameters.iter().map(|parameter| parameter["name"].as_str().unwrap()).collect();
-        assert_eq!(names, ["Idempotency-Key", "Millrace-Tenant"]);
+        assert_eq!(names, ["answer", "match", "wait", "Idempotency-Key", "Millrace-Tenant"]);
     }
 
     #[test]

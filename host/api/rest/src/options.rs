@@ -30,6 +30,8 @@ pub struct RestOptions {
     pub audit: Option<AuditLog>,
     /// Web origins that may use the API, besides the server's own.
     pub allowed_origins: Vec<Origin>,
+    /// Web origins whose pages may call `/streams` with a token.
+    pub stream_origins: Vec<Origin>,
     /// Maximum size of an uploaded bundle, in bytes.
     pub upload_bytes_max: u64,
     /// The folder for unnamed files that hold uploads in progress.

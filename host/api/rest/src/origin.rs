@@ -1,4 +1,5 @@
 //! Restricts which web pages may use the API. Only this server's pages and the origins in `rest.allowed-origins` may.
+//! `cors.rs` makes an exception for streams.
 //!
 //! A browser sends a page's requests to any server, even to a server that only this machine can reach. The headers
 //! `Sec-Fetch-Site` and `Origin` identify the page, and a page cannot forge them. Only browsers send these headers.
@@ -112,24 +113,29 @@ impl Pages {
     /// Refuses a request from a page of another origin.
     pub(crate) fn check_page(&self, headers: &HeaderMap) -> Result<(), RestError> {
         let origin = headers.get(header::ORIGIN).map(shown);
-        let is_own = match (headers.get(SEC_FETCH_SITE), &origin) {
-            // `none`: the user typed the address.
-            (Some(site), _) => site == "same-origin" || site == "none",
-            (None, Some(origin)) => origin.parse::<Origin>().is_ok_and(|origin| {
-                let name = headers.get(header::HOST).and_then(|name| Authority::try_from(name.as_bytes()).ok());
-                name.is_some_and(|name| origin.is_at(&name))
-            }),
-            (None, None) => true,
-        };
         let stated = origin.as_deref().and_then(|origin| origin.parse::<Origin>().ok());
-        if is_own || stated.is_some_and(|origin| self.allowed.contains(&origin)) {
+        if is_own_page(headers) || stated.is_some_and(|origin| self.allowed.contains(&origin)) {
             return Ok(());
         }
         let origin = origin.unwrap_or_else(|| "another site".to_owned());
         Err(refused(format!(
             "Cross-origin requests from {origin} are not allowed. If this origin is your proxy or DNS name for the \
-             cluster, start the cluster with -D rest.allowed-origins=https://HOST"
+             cluster, start the cluster with -D rest.allowed-origins=https://HOST. To let its pages call /streams, \
+             list it in rest.streams.allowed-origins"
         )))
+    }
+}
+
+/// Returns whether a request comes from one of this server's pages, or from no page at all.
+pub(crate) fn is_own_page(headers: &HeaderMap) -> bool {
+    match (headers.get(SEC_FETCH_SITE), headers.get(header::ORIGIN)) {
+        // `none`: the user typed the address.
+        (Some(site), _) => site == "same-origin" || site == "none",
+        (None, Some(origin)) => shown(origin).parse::<Origin>().is_ok_and(|origin| {
+            let name = headers.get(header::HOST).and_then(|name| Authority::try_from(name.as_bytes()).ok());
+            name.is_some_and(|name| origin.is_at(&name))
+        }),
+        (None, None) => true,
     }
 }
 

@@ -22,6 +22,7 @@ use schemars::json_schema;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::error::RestError;
+use crate::gzip::Gunzip;
 use crate::limits::{Limit, Share, UNCOUNTED_BYTES};
 
 /// Minimum number of bytes that a client must send in [`PROGRESS_TIMEOUT`], unless less of its body is left.
@@ -137,7 +138,14 @@ pub(crate) struct Payload {
     progress: Progress,
     /// The most bytes, and what to do about more.
     limit: (u64, &'static str),
+    /// Set while compressed bytes are left.
+    gunzip: Option<Box<Gunzip>>,
+    has_ended: bool,
+    decompressed_bytes: u64,
 }
+
+/// A body that may be compressed with gzip. Its limit applies before and after decompression.
+pub(crate) struct GzipPayload(pub(crate) Payload);
 
 impl Payload {
     /// Limits the length. `advice` ends the error.
@@ -157,10 +165,33 @@ impl Payload {
     }
 
     pub(crate) async fn chunk(&mut self) -> Result<Option<Bytes>, RestError> {
+        let Some(mut gunzip) = self.gunzip.take() else { return self.received_chunk().await };
+
+        let piece = loop {
+            if let Some(piece) = gunzip.next_piece()? {
+                self.gunzip = Some(gunzip);
+                break piece;
+            }
+            match self.received_chunk().await? {
+                Some(compressed) => gunzip.feed(compressed),
+                None => break gunzip.finish()?,
+            }
+        };
+        self.decompressed_bytes += piece.len() as u64;
+        self.check(self.decompressed_bytes)?;
+        Ok(Some(piece))
+    }
+
+    async fn received_chunk(&mut self) -> Result<Option<Bytes>, RestError> {
+        if self.has_ended {
+            return Ok(None);
+        }
+
         let chunk = self.progress.wait(self.chunks.next()).await?.transpose();
         let chunk = chunk.map_err(|error| RestError::bad_request(format!("The body cannot be read: {error}")))?;
         self.progress.add(chunk.as_ref().map_or(0, Bytes::len));
         self.check(self.progress.bytes)?;
+        self.has_ended = chunk.is_none();
         Ok(chunk)
     }
 
@@ -202,7 +233,7 @@ impl<S: Send + Sync> FromRequest<S> for Payload {
         let headers = request.headers();
         let unsupported = |text| Err(RestError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
         if headers.get(header::CONTENT_ENCODING).is_some_and(|coding| coding != "identity") {
-            return unsupported("Content-Encoding is not supported: send the body uncompressed");
+            return unsupported("This Content-Encoding is not supported here: send the body uncompressed");
         }
         if headers.get(header::CONTENT_TYPE).is_some_and(|stated| stated.as_bytes().starts_with(b"multipart/form-data"))
         {
@@ -217,7 +248,32 @@ impl<S: Send + Sync> FromRequest<S> for Payload {
             chunks: request.into_body().into_data_stream(),
             progress: Progress::default(),
             limit: (u64::MAX, ""),
+            gunzip: None,
+            has_ended: false,
+            decompressed_bytes: 0,
         })
+    }
+}
+
+impl<S: Send + Sync> FromRequest<S> for GzipPayload {
+    type Rejection = RestError;
+
+    async fn from_request(mut request: Request, state: &S) -> Result<Self, RestError> {
+        let codings: Vec<_> = request.headers().get_all(header::CONTENT_ENCODING).iter().collect();
+        let is_gzip = matches!(codings[..], [coding] if coding.as_bytes().eq_ignore_ascii_case(b"gzip"));
+        if !is_gzip {
+            return Payload::from_request(request, state).await.map(Self);
+        }
+
+        request.headers_mut().remove(header::CONTENT_ENCODING);
+        let compressed = Payload::from_request(request, state).await?;
+        Ok(Self(Payload { length: None, gunzip: Some(Box::new(Gunzip::new())), ..compressed }))
+    }
+}
+
+impl OperationInput for GzipPayload {
+    fn operation_input(context: &mut GenContext, operation: &mut Operation) {
+        Payload::operation_input(context, operation);
     }
 }
 

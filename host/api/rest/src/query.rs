@@ -28,6 +28,11 @@ pub(crate) fn taken_by(operation: &Operation) -> Vec<String> {
     taken.collect()
 }
 
+pub(crate) fn has_parameter(uri: &Uri, name: &str) -> bool {
+    let mut pairs = uri.query().unwrap_or_default().split('&');
+    pairs.any(|pair| pair.split_once('=').is_some_and(|(stated, _)| stated == name))
+}
+
 /// Removes a parameter that all routes take, and returns its value.
 pub(crate) fn take_parameter(uri: &mut Uri, name: &str) -> Option<String> {
     let is_it = |pair: &&str| pair.split_once('=').is_some_and(|(stated, _)| stated == name);

@@ -73,7 +73,7 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
 
 /// Refuses changes of code. A process that runs a single application accepts neither new applications nor upgrades.
 async fn no_submissions(request: Request, next: Next) -> Response {
-    if request.method() == Method::GET {
+    if matches!(*request.method(), Method::GET | Method::HEAD) {
         return next.run(request).await;
     }
     let text = "this cluster runs a single application and accepts no other code: submit the job to a session cluster \

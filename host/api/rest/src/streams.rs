@@ -1,15 +1,20 @@
 //! `/streams`: a Millrace extension.
 
+mod answering;
 mod append;
+mod matching;
 mod read;
+mod reader;
+mod records;
+mod settings;
 
 use std::sync::Arc;
 
 use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_jobmanager::{DispatcherError, Stream, TenantStreams};
-use millrace_metadata_core::StreamRecord;
-use millrace_rest_api::{Empty, StreamInfo, StreamList, StreamSettings};
+use millrace_metadata_core::{AppendRules, StreamRecord};
+use millrace_rest_api::{Empty, StreamFormat, StreamInfo, StreamList, StreamSettings};
 use millrace_types::StreamName;
 
 use crate::body::Body;
@@ -19,15 +24,18 @@ use crate::path::Path;
 use crate::state::RestState;
 use crate::tenant::{DEVELOPER, OPERATOR, Tenant, VIEWER};
 
-/// The shortest retention. Zero means "for ever" in other systems, and must not delete everything here.
-const RETENTION_MS_MIN: u64 = 1_000;
-
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/streams", get(VIEWER, list, "List the streams"))
-        .api_route("/streams/{stream}", post(OPERATOR, append::append, "Append records, as lines or as one JSON value"))
+        .api_route(
+            "/streams/{stream}",
+            post(OPERATOR, append::append, "Append records, or post an event and wait for its answer"),
+        )
         .api_route("/streams/{stream}", get(VIEWER, read::read, "Read or follow records, as lines or as events"))
-        .api_route("/streams/{stream}", patch(DEVELOPER, change, "Set a stream's retention period"))
+        .api_route(
+            "/streams/{stream}",
+            patch(DEVELOPER, change, "Set a stream's retention period, and its rules for appends"),
+        )
         .api_route("/streams/{stream}", delete(DEVELOPER, remove, "Delete a stream with its records"))
 }
 
@@ -40,7 +48,21 @@ fn info(name: &StreamName, record: &StreamRecord, opened: Result<Arc<Stream>, Di
     let (next, bytes) = opened.as_ref().map_or((first, 0), |stream| (stream.end().record, stream.bytes()));
     let (retention_ms, created_at) = (record.retention_ms, record.created_at.0);
     let error = opened.err().map(|error| error.to_string());
-    StreamInfo { name: name.to_string(), first, next, bytes, retention_ms, created_at, error }
+    let AppendRules { requires_json, headers, key_header } =
+        record.append_rules.as_deref().cloned().unwrap_or_default();
+    let format = if requires_json { StreamFormat::Json } else { StreamFormat::Text };
+    StreamInfo {
+        name: name.to_string(),
+        first,
+        next,
+        bytes,
+        retention_ms,
+        format,
+        headers,
+        key_header,
+        created_at,
+        error,
+    }
 }
 
 /// `GET /streams`.
@@ -56,13 +78,8 @@ async fn change(
     Body(settings): Body<StreamSettings>,
 ) -> Result<Json<StreamInfo>, RestError> {
     let name = stream_name(&name)?;
-    if settings.retention_ms < RETENTION_MS_MIN {
-        let text = format!(
-            "retention-ms must be at least {RETENTION_MS_MIN}. To keep records indefinitely, use a very large value"
-        );
-        return Err(RestError::bad_request(text));
-    }
-    let stream = tenant.set_retention(&name, settings.retention_ms).await?;
+    settings::apply(&tenant, &name, settings).await?;
+    let stream = tenant.stream_to_write(&name).await?;
     Ok(Json(info(&name, &stream.record()?, Ok(stream))))
 }
 

@@ -30,7 +30,7 @@ use crate::connections::holding;
 use crate::error::{OverQuota, RestError};
 use crate::oidc::Oidc;
 use crate::open_ended::{self, is_open_ended};
-use crate::query::take_parameter;
+use crate::query::{has_parameter, take_parameter};
 use crate::state::RestState;
 
 /// The cookie with the token of a signed-in browser.
@@ -73,10 +73,12 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     }
     let in_url = take_parameter(request.uri_mut(), "token");
     let is_in_url = in_url.is_some();
-    // Senders of webhooks add parameters of their own.
-    if let Some(Ok(path)) = is_in_url
-        .then(|| request.uri().path().parse())
-        .filter(|_| request.method() == Method::POST && request.uri().path().starts_with("/streams/"))
+    // Senders of webhooks add parameters of their own. A request for an answer must not pass for a plain append, though.
+    if is_in_url
+        && request.method() == Method::POST
+        && request.uri().path().starts_with("/streams/")
+        && !["answer", "match"].iter().all(|name| has_parameter(request.uri(), name))
+        && let Ok(path) = request.uri().path().parse()
     {
         *request.uri_mut() = path;
     }

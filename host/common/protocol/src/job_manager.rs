@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace_types::{
-    AllocationId, AttemptId, EventTime, ExecutionState, Failure, JobId, NodeId, SlotId, TaskAccumulators,
+    AllocationId, AttemptId, CheckpointId, EventTime, ExecutionState, Failure, JobId, NodeId, SlotId, TaskAccumulators,
     TaskManagerId, Timestamp, Usage, VertexId,
 };
 use serde::{Deserialize, Serialize};
@@ -231,4 +231,7 @@ pub enum ToJobManager {
     /// To a JobMaster: a source reader has emitted all available input. Sent only if the deployment asks for it: at the
     /// end of the initial backlog, and then after new records, at most once between two checkpoints.
     CaughtUp { attempt: AttemptId },
+    /// To a JobMaster: a sink has output that only a checkpoint after the barrier `after` can commit. This is a hint,
+    /// which a sink sends at most once between two barriers. If it is lost, the next periodic checkpoint commits the output.
+    OutputPending { attempt: AttemptId, after: Option<CheckpointId> },
 }

@@ -66,6 +66,12 @@ pub struct StagedPart {
     pub copy: u64,
 }
 
+/// What a `stream` sink puts into checkpoints, encoded with postcard. Add new forms only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StreamCommittable {
+    V1(StreamId, StagedPart),
+}
+
 /// Consecutive records of a stream that were appended together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamRecords {

@@ -40,7 +40,9 @@ pub use job_manager::{
     CollectedRows, Draining, KEPT_LOG_BYTES_MAX, LogEntry, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest,
     TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats, ToJobManager,
 };
-pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
+pub use leader_calls::{
+    CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamCommittable, StreamRecords, StreamWriter,
+};
 pub use notes::Note;
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};

@@ -99,7 +99,7 @@ pub use sql::{
     SqlChanges, SqlColumn, SqlDescription, SqlError, SqlOrder, SqlOutcome, SqlRequest, SqlResult, SqlStarted,
 };
 pub use state::{JsonText, KeySize, StateReport, StatefulOperator};
-pub use streams::{Appended, StreamInfo, StreamList, StreamSettings};
+pub use streams::{Appended, PendingAnswer, StreamFormat, StreamInfo, StreamList, StreamSettings};
 pub use tables::{CatalogList, CatalogObject, ObjectKind, TableChange, TableInfo, TableJob, TableList, TableStatus};
 pub use upgrades::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
 pub use usage::{

@@ -47,6 +47,10 @@ impl ProtocolVersion {
     pub const ENDS_ON_REQUEST: Self = Self(18);
     /// From this version on, a deleted bundle can be kept for a deployment that still needs it.
     pub const HIDDEN_BUNDLES: Self = Self(18);
+    /// From this version on, sinks report output that waits for a checkpoint.
+    pub const PENDING_OUTPUT: Self = Self(18);
+    /// From this version on, a stream can have rules for the requests that append to it.
+    pub const APPEND_RULES: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {

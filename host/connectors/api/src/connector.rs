@@ -221,6 +221,8 @@ pub struct SinkProperties {
     pub needs_aligned_barriers: bool,
     /// Whether the server aborts a transaction that waits too long for its checkpoint.
     pub transactions_expire: bool,
+    /// Whether it commits within the cluster, so that frequent checkpoints add no files or transactions elsewhere.
+    pub commits_cheaply: bool,
 }
 
 /// Fails for a record that a sink would refuse.

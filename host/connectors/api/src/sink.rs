@@ -134,6 +134,11 @@ pub trait Sink: Send {
         false
     }
 
+    /// Returns whether the sink's output should bring the next checkpoint forward.
+    fn wants_early_checkpoints(&self) -> bool {
+        false
+    }
+
     /// Returns a short text by which the sinks that are restored from a snapshot recognize the output of this one. It
     /// is the same in all subtasks. It does not count as state, so a graph without the sink can still be restored.
     fn lineage(&self) -> Option<String> {

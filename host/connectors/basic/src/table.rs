@@ -59,6 +59,7 @@ impl SinkConnector for TableSink {
             // An unaligned checkpoint has records in flight, so its tables would not be of one moment.
             needs_aligned_barriers: true,
             transactions_expire: false,
+            commits_cheaply: true,
         }
     }
 

@@ -43,6 +43,7 @@ impl SinkConnector for Iceberg {
             depends_on_order: self.0.takes_changes(),
             needs_aligned_barriers: self.0.takes_changes(),
             transactions_expire: false,
+            commits_cheaply: false,
         }
     }
 

@@ -96,6 +96,8 @@ impl JobCore {
             Input::DeadlineReached => self.adoption_deadline(),
             // Ignored: tasks report these again after they are adopted.
             Input::StatsUpdated(_) | Input::WatermarkReached { .. } => Ok(()),
+            // An adopted job assumes that it has pending output.
+            Input::OutputPending { .. } => Ok(()),
             other => return Some(other),
         };
         let adopted = outcome.and_then(|()| self.adopt_if_complete(out));

@@ -177,6 +177,8 @@ impl JobCore {
             Input::FilesListed { files } => self.coordinator.files_listed(&self.job, &files),
             Input::AwaitingCheckpoint { attempt } => self.coordinator.awaiting_checkpoint(&mut self.job, attempt),
             Input::CaughtUp { attempt } => self.coordinator.caught_up(&mut self.job, &attempt),
+            Input::OutputPending { attempt, after } => self.coordinator.output_pending(&mut self.job, &attempt, after),
+            Input::TurnGranted => self.coordinator.pace.take_turn(),
             Input::WatermarkReached { attempt, node, watermark } => {
                 if let Err(reason) = self.alignment.reached(&self.job, &attempt, node, watermark) {
                     self.job.drop_message(reason);
@@ -223,6 +225,12 @@ impl JobCore {
         };
         let others = self.coordinator.checkpoint_deadline(&self.job).into_iter().chain(self.alignment.deadline());
         of_phase.into_iter().chain(others).chain(self.scaling_deadline()).chain(self.move_deadline()).min()
+    }
+
+    /// Returns whether the job has pending output, but no early checkpoint left. While a caller waits for that output,
+    /// the shell may allow another one with [`Input::TurnGranted`].
+    pub fn wants_turn(&self) -> bool {
+        self.job.is_running() && self.coordinator.pace.wants_turn()
     }
 
     /// Returns the public view of the job.

@@ -148,6 +148,10 @@ pub enum Input {
     },
     /// A source reader has emitted all available input.
     CaughtUp { attempt: AttemptId },
+    /// A sink has output that only a checkpoint after the barrier `after` can commit.
+    OutputPending { attempt: AttemptId, after: Option<CheckpointId> },
+    /// A caller waits for the job's output, and the leader allows one more checkpoint. See [`crate::JobCore::wants_turn`].
+    TurnGranted,
     /// The current watermark of a source that takes part in watermark alignment.
     WatermarkReached {
         attempt: AttemptId,

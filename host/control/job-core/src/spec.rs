@@ -36,6 +36,8 @@ pub struct JobOptions {
     pub adaptive: Option<AdaptiveOptions>,
     /// Whether a sink keeps rows in a journal that only the job's checkpoints lead to.
     pub journals_rows: bool,
+    /// Whether all transactional sinks are streams or tables, so that additional checkpoints cost little.
+    pub commits_cheaply: bool,
     /// Whether the job would write output again if it went back, and its owner has not agreed to that: it has neither
     /// periodic checkpoints nor a restart strategy.
     pub repeats_output: bool,
@@ -55,6 +57,7 @@ impl Default for JobOptions {
             restart_seed: 0,
             adaptive: None,
             journals_rows: false,
+            commits_cheaply: false,
             repeats_output: false,
             has_progressed: false,
         }

@@ -15,5 +15,6 @@ pub(crate) mod run_settings;
 pub(crate) mod runtime_mode;
 pub(crate) mod slot_claim;
 pub(crate) mod starved_timers;
+pub(crate) mod stream_names;
 pub(crate) mod unready_jobs;
 pub(crate) mod views;

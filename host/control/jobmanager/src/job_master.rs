@@ -7,6 +7,7 @@ pub(crate) mod inbox;
 pub(crate) mod launcher;
 mod retries;
 pub(crate) mod splits;
+pub(crate) mod turns;
 mod undecided;
 mod upgrades;
 
@@ -39,6 +40,7 @@ use deletions::Deletions;
 use deployer::{Deployer, Sending};
 use inbox::{Described, MasterInbox, MasterInput, PendingUpgrade};
 use splits::SplitLister;
+use turns::JobTurns;
 use undecided::Undecided;
 
 /// A command of a JobMaster.
@@ -67,6 +69,7 @@ struct JobMaster {
     environment_secrets: watch::Sender<BTreeSet<SecretName>>,
     undecided: Undecided,
     deletions: Deletions,
+    turns: JobTurns,
     inbox: MasterInbox,
     /// Whether spare TaskManagers have been asked to compile the components of the running job.
     warmed: bool,
@@ -131,10 +134,15 @@ impl Driven for JobMaster {
 
 impl JobMaster {
     fn step_core(&mut self, now: Timestamp, input: Input, out: &mut Vec<MasterCommand>) {
+        if matches!(input, Input::TurnGranted) {
+            self.turns.note_granted();
+        }
+
         let mut commands = Vec::new();
         self.core.set_version(self.records.state().version());
         self.core.step(now, input, &mut commands);
         out.extend(commands.into_iter().map(MasterCommand::Core));
+        self.turns.follow(&self.core, &self.inbox);
         self.note_attempts();
         if !self.warmed && self.core.view().status == JobStatus::Running {
             self.warmed = true;

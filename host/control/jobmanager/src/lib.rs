@@ -49,6 +49,7 @@ mod streams;
 mod tables;
 mod tenancy;
 mod trial;
+mod waiting_callers;
 
 pub use admin_token::AdminToken;
 pub use alerts::service::{Alerting, TenantAlerts};
@@ -79,7 +80,7 @@ pub use millrace_job_core::{
 pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, MemberStatus};
 pub use millrace_resource_core::{SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions};
 pub use millrace_sandbox::{MemoryBudget, Purpose, Reservation};
-pub use millrace_streams::{Appended, Stream, StreamError};
+pub use millrace_streams::{AnswerStart, Append, Appended, Stream, StreamError};
 pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};
 pub use mirrors::service::TenantMirrors;
 pub use mirrors::stored::Mirror;
@@ -124,3 +125,4 @@ pub use tenancy::quotas::{AskedCapability, Quotas, TenantQuotas};
 pub use tenancy::savepoint_list::StoredSavepoint;
 pub use tenancy::secrets::{Secrets, TenantSecrets};
 pub use tenancy::tenants::Tenants;
+pub use waiting_callers::WaitingCaller;

@@ -1,5 +1,6 @@
 //! Creates, opens and deletes the streams of all tenants, and looks after them in the background.
 
+mod committed_output;
 pub(crate) mod handle;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,7 @@ use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::tenancy::folders;
+use crate::waiting_callers::WaitingCallers;
 
 /// A file that lets a later leader finish the deletion of a stream, once that is recorded.
 const DELETING: &str = "deleting";
@@ -82,6 +84,7 @@ pub struct Streams {
     records: Records,
     gateways: Gateways,
     tenants: Arc<Mutex<BTreeMap<TenantId, OpenStreams>>>,
+    pub(crate) callers: WaitingCallers,
 }
 
 fn folder_name(id: u64) -> String {
@@ -90,7 +93,7 @@ fn folder_name(id: u64) -> String {
 
 impl Streams {
     pub(crate) fn new(options: Arc<JobManagerOptions>, records: Records, gateways: Gateways) -> Self {
-        Self { options, records, gateways, tenants: Arc::default() }
+        Self { options, records, gateways, tenants: Arc::default(), callers: WaitingCallers::default() }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantId, OpenStreams>> {

@@ -17,7 +17,7 @@ use crate::alert::{Alert, Delivery, Webhook};
 use crate::failures::FailureRecord;
 use crate::legacy::{GrantsV8, TokenV7, UsageV8};
 use crate::record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
-use crate::stream::{StreamPosition, StreamRecord};
+use crate::stream::{AppendRules, StreamPosition, StreamRecord};
 
 /// An upload in progress, which protects its blobs from deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -245,7 +245,9 @@ pub enum Command {
 impl Command {
     /// Returns whether the command raises [`crate::MetadataState::revision`].
     pub(crate) fn is_revision(&self) -> bool {
-        use TenantChange::{AddStream, RemoveStream, SetCatalog, SetRetention, SetSuspended, TrimStream};
+        use TenantChange::{
+            AddStream, RemoveStream, SetAppendRules, SetCatalog, SetRetention, SetSuspended, TrimStream,
+        };
         match self {
             Self::AddTenant { .. } | Self::AddBundle { .. } | Self::RemoveBundle { .. } | Self::AddJob { .. } => true,
             Self::SetJobStatus { status, .. } => status.is_terminal(),
@@ -255,6 +257,7 @@ impl Command {
                     | SetCatalog(_)
                     | AddStream { .. }
                     | SetRetention { .. }
+                    | SetAppendRules { .. }
                     | TrimStream { .. }
                     | RemoveStream { .. }
             ),
@@ -335,6 +338,11 @@ pub enum TenantChange {
     SetCatalog(CatalogRecord),
     /// Only from `ProtocolVersion::HOSTING` on.
     AddFailures(Vec<Arc<FailureRecord>>),
+    /// Only from `ProtocolVersion::APPEND_RULES` on.
+    SetAppendRules {
+        stream: StreamId,
+        rules: AppendRules,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

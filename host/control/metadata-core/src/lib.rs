@@ -43,6 +43,6 @@ pub use failures::{FailureRecord, add_failures};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 pub use rejection::Rejection;
 pub use state::MetadataState;
-pub use stream::{StreamPosition, StreamRecord};
+pub use stream::{AppendRules, StreamPosition, StreamRecord};
 pub use suspensions::Suspensions;
 pub use usage::{TenantUsage, UsageByName};

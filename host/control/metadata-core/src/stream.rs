@@ -1,5 +1,7 @@
 //! The record of a stream. Appends do not change it: the stream's objects in the storage say where it ends.
 
+use std::sync::Arc;
+
 use millrace_types::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -24,4 +26,17 @@ pub struct StreamRecord {
     pub start: StreamPosition,
     /// The objects before this one are known to be deleted.
     pub deleted_until: u64,
+    /// `None` until they are set.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub append_rules: Option<Arc<AppendRules>>,
+}
+
+/// How a stream treats the requests that append to it. Header names are in lower case.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct AppendRules {
+    pub requires_json: bool,
+    /// If set, each request becomes one record, with these headers and the exact body.
+    pub headers: Option<Vec<String>>,
+    /// The header that has a request's idempotency key.
+    pub key_header: Option<String>,
 }

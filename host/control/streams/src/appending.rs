@@ -13,9 +13,9 @@ use millrace_types::{STREAM_APPEND_BYTES_MAX, stored_bytes};
 use tokio::sync::oneshot;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::keys::{KEYS_MAX, KnownKey, SNAPSHOT_INTERVAL};
+use super::keys::{AnswerStart, KEYS_MAX, KnownKey, SNAPSHOT_INTERVAL};
 use super::object::{self, Head};
-use super::stream::{Appended, Request, Reserved, Stream, Waiting, Writer};
+use super::stream::{Append, Appended, Request, Reserved, Stream, Waiting, Writer};
 use crate::error::StreamError;
 
 /// Maximum number of requests that wait for a stream's next objects.
@@ -102,7 +102,10 @@ impl Stream {
             return Ok(());
         }
         self.delete_staged(&writer.committed).await?;
-        self.check_present().await?;
+        // A directory that is not mounted would pretend to have deleted them. S3 would answer with an error.
+        if self.store.is_local() {
+            self.check_present().await?;
+        }
         writer.committed.clear();
         Ok(())
     }
@@ -112,11 +115,27 @@ impl Stream {
     /// # Errors
     /// After [`StreamError::Unavailable`], the records may have been appended.
     pub async fn append(self: &Arc<Self>, key: Option<u128>, lines: Bytes) -> Result<Appended, StreamError> {
+        self.append_request(Append { lines, key, ..Append::default() }).await
+    }
+
+    /// Like [`Self::append`], with all details of a client's request.
+    ///
+    /// # Errors
+    /// As [`Self::append`].
+    pub async fn append_request(self: &Arc<Self>, append: Append) -> Result<Appended, StreamError> {
+        let Append { lines, key, content, answer_start } = append;
         if lines.last().is_some_and(|last| *last != b'\n') {
             return Err(StreamError::Invalid("the last record has no line feed".to_owned()));
         }
-        let request = Request::Lines { key, checksum: xxh3_64(&lines), records: count(&lines), lines };
+
+        let checksum = xxh3_64(&content.unwrap_or_else(|| lines.clone()));
+        let request = Request::Lines { key, checksum, records: count(&lines), lines, answer_start };
         self.enqueue(request)?.await.map_err(|_| interrupted())?
+    }
+
+    /// Returns the [`Append::answer_start`] of the request that was appended with a key.
+    pub async fn answer_start(&self, key: u128) -> Option<AnswerStart> {
+        self.writer.lock().await.keys.get(key)?.answer_start
     }
 
     /// Appends those of the parts that are still staged, in order.
@@ -212,7 +231,7 @@ impl Stream {
         let first = self.end().record + batch.records;
         let nothing = Ok(Appended::Records { first, next: first, is_repeated: true });
         let (lines, records) = match request {
-            Request::Lines { key, lines, checksum, records } => {
+            Request::Lines { key, lines, checksum, records, .. } => {
                 if let Some(known) = key.and_then(|key| writer.keys.get(key).or(batch.keys.get(&key).copied())) {
                     let same =
                         Appended::Records { first: known.first, next: known.first + known.records, is_repeated: true };
@@ -238,7 +257,7 @@ impl Stream {
         match *request {
             // A staged part has its room already.
             Request::Staged(part) => drop(batch.committed.insert(part)),
-            Request::Lines { key, checksum, .. } => {
+            Request::Lines { key, checksum, answer_start, .. } => {
                 let stored = |bytes: usize| if bytes == 0 { 0 } else { stored_bytes(bytes as u64) };
                 match self.owner.reserve(stored(batch.bytes + lines.len()) - stored(batch.bytes)) {
                     Ok(reserved) => batch.reserved.push(reserved),
@@ -247,9 +266,11 @@ impl Stream {
                         return true;
                     }
                 }
-                batch
-                    .keys
-                    .extend(key.filter(|_| records > 0).map(|key| (key, KnownKey { key, checksum, first, records })));
+                if let Some(key) = key
+                    && records > 0
+                {
+                    batch.keys.insert(key, KnownKey { key, checksum, first, records, answer_start });
+                }
             }
         }
         batch.bytes += lines.len();

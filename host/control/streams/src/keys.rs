@@ -11,15 +11,26 @@ pub(crate) const KEYS_MAX: usize = 10_000;
 
 pub(crate) const SNAPSHOT_INTERVAL: u64 = 256;
 
+/// The end of another stream just before a request was appended. The request's answer is the first match from there on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnswerStart {
+    /// The id of that stream.
+    pub stream: u64,
+    pub record: u64,
+}
+
 /// A request that was appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KnownKey {
     /// A hash of its key.
     pub(crate) key: u128,
-    /// The xxh3_64 of its lines.
+    /// The xxh3_64 of its content.
     pub(crate) checksum: u64,
     pub(crate) first: u64,
     pub(crate) records: u64,
+    /// Set if it asked for an answer. An object stores this after its head, where earlier releases ignore it.
+    #[serde(skip)]
+    pub(crate) answer_start: Option<AnswerStart>,
 }
 
 #[derive(Debug, Default)]

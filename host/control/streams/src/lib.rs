@@ -20,10 +20,12 @@ mod reading;
 mod recent;
 mod retention;
 mod staged;
+mod staged_cache;
 mod stream;
 
 #[cfg(test)]
 mod tests;
 
 pub use error::StreamError;
-pub use stream::{Appended, Catalog, MARKER, Owner, Stream, absent, deleted};
+pub use keys::AnswerStart;
+pub use stream::{Append, Appended, Catalog, MARKER, Owner, Stream, absent, deleted};

@@ -1,6 +1,7 @@
 //! One object of a stream.
 //!
 //! Layout, numbers little-endian: `MRS1`, the length of the head (`u32`), its xxh3_64, the head in postcard, the lines.
+//! If some keys have an [`AnswerStart`], the head ends with a list of those, each with the index of its key.
 
 use bytes::{BufMut, Bytes};
 use millrace_metadata_core::StreamPosition;
@@ -9,7 +10,7 @@ use millrace_types::{Timestamp, stored_bytes};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::keys::KnownKey;
+use super::keys::{AnswerStart, KnownKey};
 
 const MAGIC: &[u8; 4] = b"MRS1";
 const PREFIX_BYTES: usize = 16;
@@ -46,7 +47,13 @@ pub(crate) fn path(number: u64) -> String {
 impl Head {
     /// Returns the bytes that precede the lines.
     pub(crate) fn encode(&self) -> Result<Bytes, postcard::Error> {
-        let head = postcard::to_stdvec(self)?;
+        let mut head = postcard::to_stdvec(self)?;
+        let answer_starts: Vec<(usize, AnswerStart)> =
+            self.keys.iter().enumerate().filter_map(|(index, known)| Some((index, known.answer_start?))).collect();
+        if !answer_starts.is_empty() {
+            head.extend(postcard::to_stdvec(&answer_starts)?);
+        }
+
         let mut bytes = Vec::with_capacity(PREFIX_BYTES + head.len());
         bytes.put_slice(MAGIC);
         bytes.put_u32_le(head.len() as u32);
@@ -63,11 +70,21 @@ impl Head {
         let length = u32::from_le_bytes(*length) as usize;
         let Some(head) = rest.get(..length) else { return Ok(Decoded::Longer((PREFIX_BYTES + length) as u64)) };
         let head = Some(head).filter(|head| xxh3_64(head) == u64::from_le_bytes(*checksum));
-        let head: Self = head.and_then(|head| postcard::from_bytes(head).ok()).ok_or("its header is damaged")?;
+        let head = head.and_then(Self::parse).ok_or("its header is damaged")?;
         if head.at.object != number {
             return Err("it has an unexpected object number");
         }
         Ok(Decoded::Head(Box::new(head), PREFIX_BYTES + length))
+    }
+
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        let (mut head, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
+        if !rest.is_empty() {
+            for (index, start) in postcard::from_bytes::<Vec<(usize, AnswerStart)>>(rest).ok()? {
+                head.keys.get_mut(index)?.answer_start = Some(start);
+            }
+        }
+        Some(head)
     }
 
     /// Returns the place of the next object. `offset` is that of the lines.

@@ -68,7 +68,8 @@ impl Stream {
         let bytes = stored_bytes((lines.len() + checksum.len()) as u64);
         let _reserved = self.owner.reserve(bytes)?;
         let _turn = self.owner.writes.acquire().await;
-        self.store.write_once(&path(STAGED, &part), vec![lines, checksum]).await?;
+        self.store.write_once(&path(STAGED, &part), vec![lines.clone(), checksum]).await?;
+        self.lock().staged_cache.offer(part, &lines);
         self.lock().staged.insert(part, bytes);
         self.recharge();
         Ok(part)
@@ -76,6 +77,10 @@ impl Stream {
 
     /// Returns the lines of a part; `None` if it was committed.
     pub(crate) async fn read_staged(&self, part: &StagedPart) -> Result<Option<Bytes>, StreamError> {
+        if let Some(lines) = self.lock().staged_cache.take(part) {
+            return Ok(Some(lines));
+        }
+
         let path = path(STAGED, part);
         let Some(file) = self.store.read_start(&path, FILE_BYTES_MAX).await? else {
             self.check_not_expired(part).await?;
@@ -87,6 +92,14 @@ impl Stream {
             }
             _ => Err(self.damaged(&path, "its checksum does not match")),
         }
+    }
+
+    /// Returns whether a part that a checkpoint names has been appended.
+    pub async fn is_committed(&self, part: &StagedPart) -> Result<bool, StreamError> {
+        if self.lock().staged.contains_key(part) {
+            return Ok(false);
+        }
+        Ok(self.read_staged(part).await?.is_none())
     }
 
     async fn check_not_expired(&self, part: &StagedPart) -> Result<(), StreamError> {
@@ -105,6 +118,10 @@ impl Stream {
         if parts.is_empty() {
             return Ok(());
         }
+        for part in parts {
+            self.lock().staged_cache.take(part);
+        }
+
         let paths: Vec<String> = parts.iter().map(|part| path(STAGED, part)).collect();
         self.store.delete(paths).await?;
         self.store.sync_deletions(STAGED).await?;

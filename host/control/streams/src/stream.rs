@@ -12,9 +12,10 @@ use millrace_storage::{CheckpointStore, StorageLocation};
 use millrace_types::{StreamId, Timestamp};
 use tokio::sync::{OnceCell, Semaphore, oneshot, watch};
 
-use super::keys::Keys;
+use super::keys::{AnswerStart, Keys};
 use super::object::{self, Decoded, Head};
 use super::recent::Recent;
+use super::staged_cache::StagedCache;
 use crate::error::StreamError;
 
 /// A file that each stream has. Without it, a storage that is not mounted would pass for an empty stream.
@@ -88,6 +89,19 @@ impl Drop for Reserved<'_> {
     }
 }
 
+/// A request to append records.
+#[derive(Debug, Clone, Default)]
+pub struct Append {
+    /// Each ends with a line feed.
+    pub lines: Bytes,
+    /// A hash of an idempotency key.
+    pub key: Option<u128>,
+    /// What a repeat with the same key must have in common with this request, if not all of `lines`.
+    pub content: Option<Bytes>,
+    /// Is remembered with the key.
+    pub answer_start: Option<AnswerStart>,
+}
+
 /// The outcome of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Appended {
@@ -99,7 +113,7 @@ pub enum Appended {
 
 /// What waits to be appended.
 pub(crate) enum Request {
-    Lines { key: Option<u128>, lines: Bytes, checksum: u64, records: u64 },
+    Lines { key: Option<u128>, lines: Bytes, checksum: u64, records: u64, answer_start: Option<AnswerStart> },
     Staged(StagedPart),
 }
 
@@ -121,6 +135,7 @@ pub(crate) struct Shared {
     pub(crate) is_writing: bool,
     /// The stored size of each staged part.
     pub(crate) staged: BTreeMap<StagedPart, u64>,
+    pub(crate) staged_cache: StagedCache,
     /// The staged parts that are marked as superseded.
     pub(crate) superseded: BTreeSet<StagedPart>,
     /// Where recent reads have ended: a record, and an object that begins with it.

@@ -13,7 +13,8 @@ use millrace_types::{JobId, StreamId, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::stream::{Appended, Catalog, MARKER, Owner, Stream};
+use super::keys::{AnswerStart, SNAPSHOT_INTERVAL};
+use super::stream::{Append, Appended, Catalog, MARKER, Owner, Stream};
 use crate::error::StreamError;
 
 /// One stream's part of the metadata log.
@@ -51,7 +52,14 @@ struct Stored(tempfile::TempDir, Recorded);
 impl Stored {
     fn new(quota: Option<u64>) -> Self {
         let start = StreamPosition::default();
-        let record = StreamRecord { id: 1, created_at: Timestamp(0), retention_ms: 0, start, deleted_until: 0 };
+        let record = StreamRecord {
+            id: 1,
+            created_at: Timestamp(0),
+            retention_ms: 0,
+            start,
+            deleted_until: 0,
+            append_rules: None,
+        };
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(MARKER), "\n").unwrap();
         Self(folder, Recorded(Arc::new(Mutex::new(record)), quota))
@@ -285,4 +293,38 @@ async fn readers_share_a_large_object_and_hold_only_their_own_records() {
     let page = &stream.wait_and_read_until(15_000, 15_002).await.unwrap()[0];
     assert_eq!((page.first, page.next, &page.lines[..]), (15_000, 15_002, &b"000015000\n000015001\n"[..]));
     assert!(!whole.as_ptr_range().contains(&page.lines.as_ptr()));
+}
+
+#[tokio::test]
+async fn a_new_leader_knows_where_the_answers_to_earlier_requests_begin() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let start_of = |key: u64| key.is_multiple_of(2).then_some(AnswerStart { stream: 7, record: key * 3 });
+
+    // The new leader finds the older keys only in the object that repeats them.
+    let keys = 0..SNAPSHOT_INTERVAL + 3;
+    for key in keys.clone() {
+        let append = Append { lines: "a\n".into(), key: Some(key.into()), content: None, answer_start: start_of(key) };
+        stream.append_request(append).await.unwrap();
+    }
+
+    let successor = stored.open().await;
+    for key in keys {
+        assert_eq!(successor.answer_start(key.into()).await, start_of(key));
+    }
+
+    // Release 0.6 decodes only the head itself.
+    let object = std::fs::read(stored.0.path().join(crate::object::path(0))).unwrap();
+    assert_eq!(postcard::from_bytes::<crate::object::Head>(&object[16..object.len() - 2]).unwrap().keys.len(), 1);
+}
+
+#[tokio::test]
+async fn a_part_is_committed_only_once_it_is_appended() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let part = stream.stage(writer(0, 0), 0, "a\n".into()).await.unwrap();
+    assert!(!stream.is_committed(&part).await.unwrap());
+
+    stream.commit(vec![part]).await.unwrap();
+    assert!(stream.is_committed(&part).await.unwrap());
 }

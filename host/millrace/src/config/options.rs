@@ -49,6 +49,7 @@ pub(crate) const SECRETS_DIR: &str = "secrets.dir";
 pub(crate) const POSTGRES_LISTEN: &str = "postgres.listen";
 pub(crate) const REST_PREFIX: &str = "rest.path-prefix";
 pub(crate) const REST_ORIGINS: &str = "rest.allowed-origins";
+pub(crate) const STREAM_ORIGINS: &str = "rest.streams.allowed-origins";
 pub(crate) const BUNDLE_MAX: &str = "rest.upload.size-max";
 
 pub(crate) const CHECKPOINT_DIR: &str = "execution.checkpointing.dir";
@@ -71,6 +72,12 @@ const REST_OPTIONS: &[Setting<()>] = &[
         REST_ORIGINS,
         "",
         "comma-separated additional web origins (https://HOST) that may call the REST API, such as a reverse proxy's",
+        |(), value| origins(value.0).map(drop).map_err(|error| format!("{error:#}")),
+    ),
+    Setting::new(
+        STREAM_ORIGINS,
+        "",
+        "comma-separated web origins (https://HOST) whose pages may call /streams with a token",
         |(), value| origins(value.0).map(drop).map_err(|error| format!("{error:#}")),
     ),
 ];

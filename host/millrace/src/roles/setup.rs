@@ -80,6 +80,7 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
         tls,
         listen,
         allowed_origins: config::origins(configuration.text(config::REST_ORIGINS))?,
+        stream_origins: config::origins(configuration.text(config::STREAM_ORIGINS))?,
         upload_bytes_max: configuration.bytes(config::BUNDLE_MAX)?,
         scratch: std::path::absolute(configuration.text(config::DATA_DIR)).context(config::DATA_DIR)?,
         version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -77,6 +77,7 @@ impl PresenceTracker {
             // A new leader either does not need these messages, or gets them again anyway.
             ToJobManager::Collected(_)
             | ToJobManager::CheckpointDeclined(_)
+            | ToJobManager::OutputPending { .. }
             | ToJobManager::WatermarkReached { .. }
             | ToJobManager::UpgradeAnswered(_)
             | ToJobManager::Used(_)

@@ -50,12 +50,33 @@ pub(crate) async fn post(doors: Doors, client: u64, seed: u64, ends: Arc<AtomicB
     Ok(posted)
 }
 
+/// Posts events to the stream `in`, and waits for each to come back from `out`, until `ends` is set. Returns the events.
+pub(crate) async fn call(doors: Doors, caller: usize, ends: Arc<AtomicBool>) -> Result<Vec<String>> {
+    let path = "/streams/in?answer=out&match=id&wait=2s";
+    let mut events: Vec<String> = Vec::new();
+    let mut door = caller;
+    while !ends.load(Ordering::Relaxed) {
+        events.push(format!(r#"{{"id":"caller-{caller}-{}"}}"#, events.len()));
+
+        // An earlier request gets the same answer again, also from a later leader.
+        for event in [&events[events.len() - 1], &events[events.len() / 2]] {
+            let answer = send_until_settled(&doors, &mut door, path, event, event).await?;
+            ensure!(answer.lines()? == [event.as_str()], "{answer}");
+        }
+    }
+    Ok(events)
+}
+
 async fn acknowledged(doors: &[User], door: &mut usize, key: &str, records: &[String]) -> Result<Appended> {
+    send_until_settled(doors, door, "/streams/in", key, &records.join("\n")).await?.parsed()
+}
+
+async fn send_until_settled(doors: &[User], door: &mut usize, path: &str, key: &str, body: &str) -> Result<Answer> {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        let request = doors[*door % doors.len()].request(Method::POST, "/streams/in").timeout(ANSWERED_WITHIN);
-        let refusal = match Answer::to(request.header("Idempotency-Key", key).body(records.join("\n"))).await {
-            Ok(answer) if ![502, 503].contains(&answer.status) => return answer.parsed(),
+        let request = doors[*door % doors.len()].request(Method::POST, path).timeout(ANSWERED_WITHIN);
+        let refusal = match Answer::to(request.header("Idempotency-Key", key).body(body.to_owned())).await {
+            Ok(answer) if ![202, 502, 503].contains(&answer.status) => return Ok(answer),
             Ok(answer) => answer.to_string(),
             Err(error) => format!("{error:#}"),
         };

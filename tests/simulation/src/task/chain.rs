@@ -182,7 +182,7 @@ impl Chain {
             }
             Work::Sink(sink) => {
                 let sink = sink.as_mut().unwrap_or_else(|| panic!("a sink that is not open got input"));
-                sink.write(row);
+                sink.write(row, env);
                 Ok(())
             }
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use millrace_task_core::PendingOutput;
 use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, NodeId};
 
 use super::{Env, TaskError};
@@ -22,6 +23,7 @@ pub(crate) struct Sink {
     /// The newest checkpoint that it was restored from, or took part in.
     newest: CheckpointId,
     closed: bool,
+    pending_output: PendingOutput,
 }
 
 impl Sink {
@@ -52,11 +54,16 @@ impl Sink {
             prepared: BTreeMap::new(),
             newest,
             closed: false,
+            pending_output: PendingOutput::new(attempt),
         }
     }
 
-    pub(crate) fn write(&mut self, row: Row) {
+    pub(crate) fn write(&mut self, row: Row, env: &mut Env<'_>) {
         self.open.push(row);
+        // Such a job stands for one whose sinks are streams.
+        if env.scenario.options.commits_cheaply {
+            env.outbound.extend(self.pending_output.written());
+        }
     }
 
     pub(crate) fn prepare(&mut self, checkpoint: CheckpointId, env: &mut Env<'_>) -> Vec<Bytes> {
@@ -64,6 +71,7 @@ impl Sink {
             return Vec::new();
         }
         self.newest = checkpoint;
+        self.pending_output.prepared(checkpoint);
         if !self.open.is_empty() {
             let AttemptId { job, subtask, attempt, .. } = self.attempt;
             let name = PartName { job, node: self.node, subtask, checkpoint, attempt };

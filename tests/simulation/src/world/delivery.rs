@@ -48,7 +48,9 @@ impl World {
 
         let link = Link::FromTaskManager(from);
         match message {
-            ToJobManager::CheckpointAcknowledged(_) | ToJobManager::CheckpointDeclined(_) => {
+            ToJobManager::CheckpointAcknowledged(_)
+            | ToJobManager::CheckpointDeclined(_)
+            | ToJobManager::OutputPending { .. } => {
                 self.send_checkpoint_message(link, || Event::ToJobManager {
                     from,
                     connection,
@@ -178,6 +180,7 @@ impl World {
             ToJobManager::CheckpointAcknowledged(ack) => (ack.attempt.job, JobInput::CheckpointAcknowledged(ack)),
             ToJobManager::CheckpointDeclined(decline) => (decline.attempt.job, JobInput::CheckpointDeclined(decline)),
             ToJobManager::CaughtUp { attempt } => (attempt.job, JobInput::CaughtUp { attempt }),
+            ToJobManager::OutputPending { attempt, after } => (attempt.job, JobInput::OutputPending { attempt, after }),
             ToJobManager::AwaitingCheckpoint { attempt } => (attempt.job, JobInput::AwaitingCheckpoint { attempt }),
             // The job has ended, so no JobMaster would stop its tasks and free its slots.
             ToJobManager::Present(presence) if !leads(presence.job) => {

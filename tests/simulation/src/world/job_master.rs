@@ -60,7 +60,15 @@ impl World {
             _ => None,
         });
         master.adopted |= decided.is_some_and(|(adopted, _)| adopted);
+        let wants_turn = master.core.wants_turn();
         self.oracle.check_decision(decided);
+
+        // Callers come and go, so a turn may come at any time, or never.
+        if wants_turn && self.chance(300) {
+            self.reach(Milestone::TurnGranted);
+            let delay = self.rng.below(30);
+            self.schedule(delay, Event::ForJob { life, job, input: Input::TurnGranted });
+        }
         for command in commands {
             let name = || match &command {
                 Command::Order { order, .. } => name_of(order),

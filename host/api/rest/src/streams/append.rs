@@ -2,48 +2,105 @@
 //!
 //! Invariant: a body is checked whole before any of it is appended.
 
-use aide::OperationInput;
+use std::convert::Infallible;
+use std::sync::Arc;
+
 use aide::generate::GenContext;
-use aide::openapi::Operation;
-use axum::Json;
+use aide::openapi::{Operation, Response as Described};
+use aide::{OperationInput, OperationOutput};
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode, header};
-use millrace_jobmanager::{self as jobmanager, DispatcherError, TenantStreams};
-use millrace_rest_api::Appended;
-use millrace_types::{STREAM_APPEND_BYTES_MAX, STREAM_RECORD_BYTES_MAX, format_bytes};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use millrace_jobmanager::{self as jobmanager, Append, DispatcherError, Stream, TenantStreams};
+use millrace_rest_api::{Appended, PendingAnswer};
+use millrace_types::STREAM_APPEND_BYTES_MAX;
 use ring::digest::{SHA256, digest};
-use serde::de::IgnoredAny;
 
-use super::stream_name;
+use super::answering::{AnswerQuery, AwaitedAnswer};
+use super::{records, stream_name};
+use crate::answer::Accepted;
 use crate::error::RestError;
 use crate::openapi::header_parameter;
-use crate::path::Path;
-use crate::payload::Payload;
+use crate::path::{Path, Query};
+use crate::patience::Patience;
+use crate::payload::GzipPayload;
 use crate::state::RestState;
-use crate::tenant::Tenant;
+use crate::tenant::{Caller, Tenant};
 
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 
+/// The receipt of an append, an answer, or where to wait for that.
+pub(super) struct Posted(Response);
+
+impl IntoResponse for Posted {
+    fn into_response(self) -> Response {
+        self.0
+    }
+}
+
+impl OperationOutput for Posted {
+    type Inner = Appended;
+
+    fn inferred_responses(context: &mut GenContext, operation: &mut Operation) -> Vec<(Option<u16>, Described)> {
+        let mut responses = Json::<Appended>::inferred_responses(context, operation);
+        responses.extend(Accepted::<PendingAnswer>::inferred_responses(context, operation));
+        responses
+    }
+}
+
+#[allow(clippy::too_many_arguments, reason = "extractors")]
 pub(super) async fn append(
     State(state): State<RestState>,
+    Caller(caller): Caller,
     Tenant(tenant): Tenant<TenantStreams>,
+    Extension(patience): Extension<Patience>,
     Path(name): Path<String>,
-    IdempotencyKey(key): IdempotencyKey,
-    headers: HeaderMap,
-    body: Payload,
-) -> Result<Json<Appended>, RestError> {
+    Query(query): Query<AnswerQuery>,
+    Headers(headers): Headers,
+    GzipPayload(body): GzipPayload,
+) -> Result<Posted, RestError> {
     let name = stream_name(&name)?;
+    let question = query.question(&name, &caller)?;
+    let rules = tenant.append_rules(&name);
+    let key = idempotency_key(&headers, rules.key_header.as_deref())?;
+
     let body = body.at_most(STREAM_APPEND_BYTES_MAX as u64, "send the records in several requests")?;
-    let (body, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
-    let lines = lines(body, is_json(&headers))?;
-    match tenant.stream_to_write(&name).await?.append(key, lines.into()).await.map_err(DispatcherError::from) {
+    let (body, memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
+    let Some(question) = question else {
+        let append = records::of_request(body, &headers, records::has_json_type(&headers), &rules)?;
+        let appended = store(&tenant.stream_to_write(&name).await?, Append { key, ..append }).await?;
+        return Ok(Posted(Json(appended).into_response()));
+    };
+
+    let filter = question.filter_for(records::without_byte_order_mark(&body))?;
+    let append = records::of_request(body, &headers, true, &rules)?;
+    // Whatever can refuse the wait comes before the append, so that a refusal stores nothing.
+    let mut answer = AwaitedAnswer::begin(&state, tenant.clone(), &name, question, filter).await?;
+    let stream = tenant.stream_to_write(&name).await?;
+    let appended = store(&stream, Append { key, answer_start: answer.start(), ..append }).await?;
+    drop(memory);
+
+    if let Some(key) = key
+        && appended.repeated
+    {
+        answer.go_back_to(stream.answer_start(key).await);
+    }
+    Ok(Posted(answer.respond(appended, patience).await))
+}
+
+async fn store(stream: &Arc<Stream>, append: Append) -> Result<Appended, RestError> {
+    match stream.append_request(append).await.map_err(DispatcherError::from) {
         Ok(jobmanager::Appended::Records { first, next, is_repeated }) => {
-            Ok(Json(Appended { first, next, repeated: is_repeated }))
+            Ok(Appended { first, next, repeated: is_repeated })
         }
         Ok(jobmanager::Appended::KeyReused) => {
-            let text = "This Idempotency-Key was already used with other records: use a new key for each distinct \
-                        request body";
+            let rules = stream.record().ok().and_then(|record| record.append_rules);
+            let header = rules.as_ref().and_then(|rules| rules.key_header.as_deref()).unwrap_or(IDEMPOTENCY_KEY);
+            let text = format!(
+                "This {header} was already used with other records: use a new key for each distinct request body"
+            );
             Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text))
         }
         // The records may be stored, so the response must not invite a blind retry.
@@ -52,99 +109,32 @@ pub(super) async fn append(
     }
 }
 
-/// A hash of the header `Idempotency-Key`, if the request has one.
-pub(super) struct IdempotencyKey(Option<u128>);
+/// Returns a hash of the request's key, if it has one. The stream's own header takes precedence.
+fn idempotency_key(headers: &HeaderMap, key_header: Option<&str>) -> Result<Option<u128>, RestError> {
+    let name = key_header.filter(|name| headers.contains_key(*name)).unwrap_or(IDEMPOTENCY_KEY);
+    let Some(key) = headers.get(name) else { return Ok(None) };
 
-impl<S: Send + Sync> FromRequestParts<S> for IdempotencyKey {
-    type Rejection = RestError;
+    // Probably a variable that was not set. All such requests would count as one.
+    if key.is_empty() {
+        return Err(RestError::bad_request(format!("The header {name} is empty.")));
+    }
+    Ok(digest(&SHA256, key.as_bytes()).as_ref().first_chunk().copied().map(u128::from_le_bytes))
+}
 
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, RestError> {
-        let Some(key) = parts.headers.get("idempotency-key") else { return Ok(Self(None)) };
+/// The request's headers. Unlike a plain [`HeaderMap`], this describes `Idempotency-Key` for `openapi`.
+pub(super) struct Headers(HeaderMap);
 
-        // Probably a variable that was not set. All such requests would count as one.
-        if key.is_empty() {
-            return Err(RestError::bad_request("The header Idempotency-Key is empty."));
-        }
-        Ok(Self(digest(&SHA256, key.as_bytes()).as_ref().first_chunk().copied().map(u128::from_le_bytes)))
+impl<S: Send + Sync> FromRequestParts<S> for Headers {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self(parts.headers.clone()))
     }
 }
 
-impl OperationInput for IdempotencyKey {
+impl OperationInput for Headers {
     fn operation_input(_: &mut GenContext, operation: &mut Operation) {
         let description = "Makes the request safe to repeat: records with the same key are appended only once.";
-        operation.parameters.push(header_parameter("Idempotency-Key", description));
-    }
-}
-
-fn is_json(headers: &HeaderMap) -> bool {
-    let stated = headers.get(header::CONTENT_TYPE).and_then(|stated| stated.to_str().ok()).unwrap_or_default();
-    let media_type = stated.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
-    media_type == "application/json" || media_type.ends_with("+json")
-}
-
-/// Turns a body into records that each end with a line feed.
-fn lines(mut body: Vec<u8>, is_json: bool) -> Result<Vec<u8>, RestError> {
-    if body.starts_with(BYTE_ORDER_MARK) {
-        body.drain(..BYTE_ORDER_MARK.len());
-    }
-    if let Err(error) = std::str::from_utf8(&body) {
-        let line = memchr::memchr_iter(b'\n', &body).take_while(|end| *end < error.valid_up_to()).count() + 1;
-        return Err(RestError::bad_request(format!(
-            "Line {line} is not UTF-8: convert it, or send binary data as Base64"
-        )));
-    }
-    if is_json {
-        serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| {
-            let advice = "to send one JSON value per line, use Content-Type: application/x-ndjson";
-            RestError::bad_request(format!("The body is not one JSON value ({error}): {advice}"))
-        })?;
-        // In JSON, line breaks stand only between tokens.
-        body.retain(|byte| !matches!(byte, b'\r' | b'\n'));
-    }
-    if body.last().is_some_and(|last| *last != b'\n') {
-        body.push(b'\n');
-    }
-    let (mut start, mut kept) = (0, 0);
-    for line in 1.. {
-        let Some(length) = memchr::memchr(b'\n', &body[start..]) else { break };
-        let record = body[start..start + length].strip_suffix(b"\r").map_or(length, <[u8]>::len);
-        if record > STREAM_RECORD_BYTES_MAX {
-            let text = format!(
-                "Line {line} is longer than the record size limit of {}",
-                format_bytes(STREAM_RECORD_BYTES_MAX as u64)
-            );
-            return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
-        }
-        if kept < start {
-            body.copy_within(start..start + record, kept);
-        }
-        body[kept + record] = b'\n';
-        (start, kept) = (start + length + 1, kept + record + 1);
-    }
-    body.truncate(kept);
-    // The stream keeps recent records in memory, and counts only their length.
-    body.shrink_to_fit();
-    Ok(body)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn a_body_has_the_lines_that_the_standard_library_finds(text in "([aé ]|\r\n|\n|\ra)*") {
-            let expected: String = text.lines().map(|line| format!("{line}\n")).collect();
-            prop_assert_eq!(lines(format!("\u{feff}{text}").into(), false).unwrap(), expected.as_bytes());
-        }
-    }
-
-    #[test]
-    fn a_json_value_becomes_one_line_and_keeps_its_digits() {
-        let body = "{\r\n \"a\": \"x\\ny\",\n \"n\": 12345678901234567890123.10}\n";
-        assert_eq!(lines(body.into(), true).unwrap(), b"{ \"a\": \"x\\ny\", \"n\": 12345678901234567890123.10}\n");
+        operation.parameters.push(header_parameter(IDEMPOTENCY_KEY, description));
     }
 }

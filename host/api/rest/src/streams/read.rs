@@ -1,12 +1,9 @@
 //! `GET /streams/:stream`.
 //!
-//! Invariant: a response has consecutive records, each whole. If it cannot go on, it is broken off or ends with an
+//! Invariant: a response has all selected records in order, each whole. If it cannot go on, it is broken off or ends with an
 //! event `error`.
 
-use std::collections::VecDeque;
-use std::io::{self, Write};
-use std::sync::Arc;
-use std::time::Duration;
+use std::io;
 
 use aide::OperationOutput;
 use aide::generate::GenContext;
@@ -16,17 +13,15 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use millrace_jobmanager::StreamError;
-use millrace_jobmanager::{DispatcherError, Stream, TenantStreams};
-use millrace_protocol::StreamRecords;
-use millrace_types::StreamName;
+use millrace_jobmanager::{DispatcherError, StreamError, TenantStreams};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::matching::FieldFilter;
+use super::reader::Reader;
 use super::stream_name;
 use crate::answer;
 use crate::error::RestError;
-use crate::limits::{Limits, Share, UNCOUNTED_BYTES};
 use crate::open_ended::{self, ALIVE, EVENT_STREAM};
 use crate::path::{Path, Query, query_parameter};
 use crate::state::RestState;
@@ -36,12 +31,6 @@ const LINES: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8")
 
 /// The header that tells a stream from an earlier one of its name.
 const STREAM_ID: &str = "millrace-stream";
-
-/// How long a reader waits for a stream to exist before it sends a keep-alive.
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
-
-/// Records are sent in parts of about this size.
-const PART_BYTES: usize = 64 * 1024;
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -54,6 +43,11 @@ pub(super) struct ReadQuery {
     limit: Option<String>,
     /// Stays open for further records. `Accept: text/event-stream` implies it.
     follow: bool,
+    /// Selects the JSON objects in which this top-level field has the value `equals`.
+    #[serde(rename = "match")]
+    field: Option<String>,
+    /// The string or integer that `match` looks for.
+    equals: Option<String>,
 }
 
 pub(super) struct Records(Response);
@@ -92,7 +86,13 @@ pub(super) async fn read(
     let from = last_seen.map(|seen| seen.saturating_add(1)).or(number("from", query.from)?);
     let limit = number("limit", query.limit)?.unwrap_or(u64::MAX);
 
-    let _connection = state.limits.readers.try_take(tenant.tenant(), 1)?;
+    let filter = match (query.field, query.equals) {
+        (Some(field), Some(value)) => Some(FieldFilter::new(field, value)),
+        (None, None) => None,
+        _ => return Err(RestError::bad_request("The parameters match and equals need each other: match=id&equals=17")),
+    };
+
+    let mut reader = Reader::new(state.limits, tenant.clone(), name.clone())?;
     let stream = match tenant.stream(&name).await {
         Err(DispatcherError::NotFound(_)) if follows && from.unwrap_or(0) == 0 => None,
         opened => Some(opened?),
@@ -114,10 +114,21 @@ pub(super) async fn read(
         })?;
         stored = stream.end().record;
     }
-    let end = next.saturating_add(limit).min(if follows { u64::MAX } else { stored });
-    let (limits, unsent) = (state.limits, VecDeque::new());
-    let reader = Reader { tenant, name, stream, next, end, has_events, limits, unsent, memory: None, _connection };
-    let parts = stream::unfold(reader, |mut reader| async move { Some((reader.next_part().await?, reader)) });
+
+    let mut end = if follows { u64::MAX } else { stored };
+    if filter.is_none() {
+        end = end.min(next.saturating_add(limit));
+    }
+    // With a filter, nobody knows in advance where the limit is reached.
+    let knows_end = !follows && (filter.is_none() || limit == u64::MAX);
+    reader.stream = stream;
+    reader.next = next;
+    reader.end = end;
+    reader.filter = filter;
+    reader.left = limit;
+    reader.has_events = has_events;
+
+    let parts = stream::unfold(reader, |mut reader| async move { Some((next_part(&mut reader).await?, reader)) });
     // Browsers and some proxies report a response only with its first bytes.
     let greeting = stream::iter(has_events.then_some(Ok(ALIVE)));
     let mut response = open_ended::response(if has_events { EVENT_STREAM } else { LINES }, greeting.chain(parts));
@@ -125,102 +136,23 @@ pub(super) async fn read(
     if let Some(id) = id {
         response.headers_mut().insert(STREAM_ID, id.into());
     }
-    if !follows {
+    if knows_end {
         response.headers_mut().insert("millrace-next", end.into());
     }
     Ok(Records(response))
 }
 
-struct Reader {
-    tenant: TenantStreams,
-    name: StreamName,
-    /// `None` until it exists.
-    stream: Option<Arc<Stream>>,
-    /// The number of the next record to send, and of the first not to send.
-    next: u64,
-    end: u64,
-    has_events: bool,
-    limits: Arc<Limits>,
-    /// Lines from `next` on.
-    unsent: VecDeque<Bytes>,
-    memory: Option<Share>,
-    _connection: Share,
-}
+/// Returns the next part of a response. An error ends the response.
+async fn next_part(reader: &mut Reader) -> Option<io::Result<Bytes>> {
+    let error = match reader.next_part().await {
+        Ok(part) => return part.map(Ok),
+        Err(error) => error,
+    };
 
-impl Reader {
-    async fn next_part(&mut self) -> Option<io::Result<Bytes>> {
-        while self.next < self.end {
-            if !self.unsent.is_empty() {
-                return Some(self.format_part());
-            }
-            match self.fill().await {
-                Ok(()) if self.unsent.is_empty() && self.has_events => return Some(Ok(ALIVE)),
-                Ok(()) => {}
-                Err(error) => {
-                    self.end = self.next;
-                    let errors = serde_json::to_string(&error.into_body()).unwrap_or_default();
-                    let event = format!("event: error\ndata: {errors}\n\n");
-                    return Some(if self.has_events { Ok(event.into()) } else { Err(io::Error::other(errors)) });
-                }
-            }
-        }
-        None
+    reader.left = 0;
+    let errors = serde_json::to_string(&error.into_body()).unwrap_or_default();
+    if reader.has_events {
+        return Some(Ok(format!("event: error\ndata: {errors}\n\n").into()));
     }
-
-    /// Reads further records, if some arrive soon.
-    async fn fill(&mut self) -> Result<(), RestError> {
-        self.memory = None;
-        let Some(stream) = &self.stream else {
-            if tokio::time::timeout(KEEP_ALIVE, self.tenant.wait_for_stream(&self.name)).await.is_ok() {
-                self.stream = Some(self.tenant.stream(&self.name).await?);
-            }
-            return Ok(());
-        };
-        let mut found = stream.wait_and_read_until(self.next, self.end).await?;
-        let bytes = found.iter().map(|records| records.lines.len()).sum();
-        if bytes > UNCOUNTED_BYTES {
-            let (limit, tenant) = (&self.limits.read_bytes, self.tenant.tenant());
-            self.memory = limit.try_take(tenant, bytes).ok();
-            if self.memory.is_none() {
-                // A reader that waits for memory must not hold any.
-                drop(found);
-                self.memory = Some(limit.take(tenant, bytes).await?);
-                found = stream.wait_and_read_until(self.next, self.end).await?;
-            }
-        }
-        self.unsent.extend(found.into_iter().map(|StreamRecords { lines, .. }| lines));
-        Ok(())
-    }
-
-    fn format_part(&mut self) -> io::Result<Bytes> {
-        let mut part = Vec::new();
-        while part.len() < PART_BYTES
-            && self.next < self.end
-            && let Some(lines) = self.unsent.front_mut()
-        {
-            let Some(length) = memchr::memchr(b'\n', lines) else {
-                self.unsent.pop_front();
-                continue;
-            };
-            let line = lines.split_to(length + 1);
-            if self.has_events {
-                write_event(&mut part, self.next, &line[..length])?;
-            } else {
-                part.extend_from_slice(&line);
-            }
-            self.next += 1;
-        }
-        Ok(part.into())
-    }
-}
-
-/// A carriage return would end a field, and let the record add fields of its own. So it arrives as a line feed.
-fn write_event(part: &mut Vec<u8>, number: u64, record: &[u8]) -> io::Result<()> {
-    writeln!(part, "id: {number}")?;
-    for line in record.split(|byte| *byte == b'\r') {
-        for bytes in [b"data: ", line, b"\n"] {
-            part.extend_from_slice(bytes);
-        }
-    }
-    writeln!(part)
+    Some(Err(io::Error::other(errors)))
 }

@@ -11,11 +11,11 @@ use millrace_connector_api::{
     SinkProperties, unexpected_answer,
 };
 use millrace_graph::Format;
-use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamWriter};
+use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamCommittable, StreamWriter};
 use millrace_types::{CheckpointId, STREAM_RECORD_BYTES_MAX, SnapshotKind, StreamId, StreamName};
 use millrace_wire::BatchView;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use super::open::{open, parse_name};
@@ -38,12 +38,6 @@ pub struct SinkOptions {
     name: String,
 }
 
-/// Checkpoints store this, so add new forms only at the end.
-#[derive(Serialize, Deserialize)]
-enum Committable {
-    V1(StreamId, StagedPart),
-}
-
 /// A `stream` sink with parsed options.
 pub struct StreamSink(StreamName);
 
@@ -61,7 +55,11 @@ impl SinkConnector for StreamSink {
     }
 
     fn properties(&self) -> SinkProperties {
-        SinkProperties { delivery: Delivery::ExactlyOnceWithCheckpoints, ..SinkProperties::default() }
+        SinkProperties {
+            delivery: Delivery::ExactlyOnceWithCheckpoints,
+            commits_cheaply: true,
+            ..SinkProperties::default()
+        }
     }
 
     fn record_check(&self, format: Format) -> Option<RecordCheck> {
@@ -85,8 +83,9 @@ impl SinkConnector for StreamSink {
             }
             match leader.call(LeaderCall::Commit { stream: target.clone(), parts }).await {
                 Err(ConnectorError::Refused(failure)) if target != stream => context.log.warn(&format!(
-                    "the restored state has pending output for a stream \"{}\" that this job does not write to and \
-                     cannot commit to; those records are lost unless the original job committed them ({})",
+                    "the restored state refers to output for a stream \"{}\" that was deleted or is in another \
+                     cluster. Those records are lost unless the job that wrote them committed them, which it does \
+                     right after each checkpoint ({})",
                     target.name, failure.message
                 )),
                 answer => drop(answer?),
@@ -107,7 +106,7 @@ impl SinkConnector for StreamSink {
 fn by_stream(committables: &[Bytes]) -> Result<Vec<(StreamId, Vec<StagedPart>)>, ConnectorError> {
     let mut calls: Vec<(StreamId, Vec<StagedPart>)> = Vec::new();
     for committable in committables {
-        let Committable::V1(stream, part) = postcard::from_bytes(committable).map_err(|_| UNREADABLE)?;
+        let StreamCommittable::V1(stream, part) = postcard::from_bytes(committable).map_err(|_| UNREADABLE)?;
         match calls.last_mut() {
             Some((last, parts)) if *last == stream && parts.len() < PARTS_PER_CALL => parts.push(part),
             _ => calls.push((stream, vec![part])),
@@ -177,7 +176,7 @@ impl Writer {
         }
         match self.leader.call(LeaderCall::Stage { stream, writer, number, lines }).await? {
             LeaderAnswer::Staged(part) => {
-                let committable = postcard::to_stdvec(&Committable::V1(self.stream.clone(), part));
+                let committable = postcard::to_stdvec(&StreamCommittable::V1(self.stream.clone(), part));
                 self.pending.push(committable.map_err(|_| UNREADABLE)?.into(), part)
             }
             _ => Err(unexpected_answer()),
@@ -202,6 +201,10 @@ impl Sink for Writer {
     }
 
     fn transactional(&self) -> bool {
+        self.checkpointed
+    }
+
+    fn wants_early_checkpoints(&self) -> bool {
         self.checkpointed
     }
 

@@ -94,6 +94,9 @@ impl JobCore {
         self.coordinator.at_once = self.job.spec.lost.is_some();
         // The old leader may not have published a backfill that had just finished.
         self.coordinator.at_once |= self.coordinator.publishes_early(&self.job);
+        if self.job.spec.options.commits_cheaply {
+            self.coordinator.pace.assume_output();
+        }
         for (reader, _) in adoption.tasks.iter().filter(|(_, found)| found.presence.is_catching_up) {
             self.coordinator.await_backfill(&mut self.job, *reader);
         }

@@ -6,6 +6,8 @@
 //! - A failed write of a pointer may have taken effect: the pointer is read back before anything else happens to its
 //!   checkpoint.
 
+use std::sync::Arc;
+
 use millrace_protocol::TaskOrder;
 use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, SnapshotKind};
 
@@ -191,7 +193,7 @@ impl Coordinator {
         debug_assert!(pending.awaited.is_empty(), "checkpoint {id} lacks acknowledgements");
         job.checkpoints_view().complete(&stored.checkpoint, &stored.location);
         self.ended_at = Some(job.now);
-        self.count_written(pending.barrier.kind, &stored.checkpoint);
+        self.count_written(job, pending.barrier.kind, &stored.checkpoint);
         if stored.checkpoint.kind != (SnapshotKind::Savepoint { stop: false }) {
             let subsumed = |pending: &Pending| pending.is_checkpoint() && !pending.is_unsettled();
             let older = self.pending.range(..id).filter(|(_, pending)| subsumed(pending));
@@ -218,13 +220,17 @@ impl Coordinator {
         checkpoint: &CompletedCheckpoint,
         out: &mut Vec<Command>,
     ) {
-        let Some(Retained { stored, .. }) = self.retained.last() else { return };
+        let Some(Retained { stored, .. }) = self.retained.last_mut() else { return };
         let Some(pending) = self.pending.remove(&checkpoint.id) else { return };
+        // Output that is committed by now must not count as state that an upgrade would lose.
+        if stored.checkpoint.operators != checkpoint.operators {
+            Arc::make_mut(&mut stored.checkpoint).operators.clone_from(&checkpoint.operators);
+        }
         job.checkpoints_view().complete(checkpoint, &stored.location);
         self.ended_at = Some(job.now);
 
-        let unwritten_ms = checkpoint.triggered_at.since_ms(stored.checkpoint.triggered_at);
-        self.pace.unchanged(job.spec.checkpoints.interval_ms.is_some_and(|interval_ms| unwritten_ms >= interval_ms));
+        self.pace.unchanged();
+        self.pace.earn(checkpoint.triggered_at, job.spec.checkpoints.interval_ms.unwrap_or_default());
 
         self.announce(job, &pending, out);
         self.delete_unused_files(checkpoint.id, out);

@@ -123,6 +123,9 @@ impl Retention {
 pub struct CheckpointOptions {
     /// Interval between checkpoints, in milliseconds; `None`: they are taken only on request.
     pub interval_ms: Option<u64>,
+    /// The cluster's shortest interval, which also holds for checkpoints that are taken early.
+    #[serde(skip)]
+    pub interval_ms_min: u64,
     /// Timeout of a checkpoint, in milliseconds.
     pub timeout_ms: u64,
     /// Whether the timeout starts again whenever a task finishes work that is ahead of the barrier.
@@ -152,6 +155,7 @@ impl Default for CheckpointOptions {
     fn default() -> Self {
         let unset = Self {
             interval_ms: None,
+            interval_ms_min: 0,
             timeout_ms: 0,
             progress_extends_timeout: false,
             min_pause_ms: 0,
@@ -261,6 +265,7 @@ mod tests {
         }
         let expected = CheckpointOptions {
             interval_ms: Some(1_000),
+            interval_ms_min: 0,
             timeout_ms: 60_000,
             progress_extends_timeout: false,
             min_pause_ms: 5_000,

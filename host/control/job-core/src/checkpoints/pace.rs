@@ -1,13 +1,15 @@
-//! Adapts the times of periodic checkpoints to a job that is idle.
+//! Adapts the times of periodic checkpoints to a job that is idle or has little input.
 //!
 //! Waking the threads costs more than a checkpoint without changes, so idle jobs take theirs at the same instants. A job
 //! with changes moves to instants of its own, so that jobs with a common input do not all write at once.
 //!
 //! Invariants:
 //! - Two checkpoints are never scheduled more than one interval apart.
-//! - A job takes no more early checkpoints than it has had intervals without a write.
+//! - A job takes no more early checkpoints than it has had intervals without a write, apart from those that it gets with
+//!   its first output, and those for which the leader has given it a turn.
+//! - An early checkpoint never follows the previous one sooner than the cluster's shortest interval allows.
 
-use millrace_types::{JobId, Timestamp};
+use millrace_types::{CheckpointId, JobId, Timestamp};
 
 /// Number of consecutive unchanged checkpoints after which a job counts as idle.
 const UNCHANGED_UNTIL_IDLE: u32 = 3;
@@ -16,14 +18,22 @@ const UNCHANGED_UNTIL_IDLE: u32 = 3;
 const GRIDS_MS: [u64; 5] = [1_000, 500, 200, 100, 50];
 
 /// Maximum number of early checkpoints that a job can save up.
-const EARLY_CHECKPOINTS_MAX: u32 = 10;
+const EARLY_CHECKPOINTS_MAX: u64 = 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     unchanged_in_a_row: u32,
-    early_checkpoints: u32,
-    /// Whether the next checkpoint is an early one.
+    early_checkpoints: u64,
+    /// The time that has been counted towards early checkpoints, or that a written checkpoint has used up.
+    earned_until: Timestamp,
+    /// Whether the next checkpoint is an early one that the job has saved up.
     is_hurried: bool,
+    /// Whether the next checkpoint is an early one because a caller waits for it.
+    has_turn: bool,
+    last_triggered: Option<CheckpointId>,
+    /// Whether a sink has output that no triggered checkpoint covers.
+    has_output: bool,
+    has_had_output: bool,
     /// Whether other jobs may have triggered a checkpoint at the same instant as this job's last one.
     shares_instant: bool,
 }
@@ -34,9 +44,9 @@ impl Pace {
     }
 
     /// Returns when the next periodic checkpoint is due.
-    pub fn due(&self, job: JobId, triggered_at: Timestamp, interval_ms: u64) -> Timestamp {
-        if self.is_hurried {
-            return triggered_at;
+    pub fn due(&self, job: JobId, triggered_at: Timestamp, interval_ms: u64, shortest_ms: u64) -> Timestamp {
+        if self.is_hurried || self.has_turn {
+            return triggered_at.plus_ms(shortest_ms.min(interval_ms));
         }
 
         let latest = triggered_at.plus_ms(interval_ms);
@@ -56,22 +66,67 @@ impl Pace {
         self.is_hurried = self.early_checkpoints > 0;
     }
 
-    pub fn triggered(&mut self) {
-        self.shares_instant = self.is_hurried || self.is_idle();
+    /// Notes output that a sink got after the barrier `after`.
+    pub fn output_pending(&mut self, after: Option<CheckpointId>) {
+        // The barrier of a later checkpoint is on its way, and covers the output.
+        if after < self.last_triggered {
+            return;
+        }
+
+        // The first events for a new job should not have to wait until it has been idle.
+        if !std::mem::replace(&mut self.has_had_output, true) {
+            self.early_checkpoints = EARLY_CHECKPOINTS_MAX;
+        }
+        self.has_output = true;
+        self.hurry();
+    }
+
+    /// Notes that sinks may have reported output to an earlier leader. They do not report it again.
+    pub fn assume_output(&mut self) {
+        self.has_output = true;
+    }
+
+    /// Returns whether there is output that only a turn would commit before the interval is over.
+    pub fn wants_turn(&self) -> bool {
+        self.has_output && !self.is_hurried && !self.has_turn
+    }
+
+    pub fn take_turn(&mut self) {
+        self.has_turn |= self.wants_turn();
+    }
+
+    pub fn triggered(&mut self, id: CheckpointId) {
+        self.last_triggered = Some(id);
+        self.has_output = false;
+
+        self.shares_instant = self.is_hurried || self.has_turn || self.is_idle();
+        self.has_turn = false;
         if std::mem::take(&mut self.is_hurried) {
             self.early_checkpoints -= 1;
         }
     }
 
-    pub fn written(&mut self) {
+    pub fn written(&mut self, triggered_at: Timestamp) {
         self.unchanged_in_a_row = 0;
+        self.earned_until = triggered_at;
     }
 
-    /// Notes a checkpoint that was not written. `saves_write`: a whole interval has passed since the last written one.
-    pub fn unchanged(&mut self, saves_write: bool) {
+    /// Notes a checkpoint that was not written.
+    pub fn unchanged(&mut self) {
         self.unchanged_in_a_row = self.unchanged_in_a_row.saturating_add(1);
-        if saves_write && self.early_checkpoints < EARLY_CHECKPOINTS_MAX {
-            self.early_checkpoints += 1;
+    }
+
+    /// Saves up an early checkpoint for each whole interval since the last write, unless the job is busy.
+    pub fn earn(&mut self, until: Timestamp, interval_ms: u64) {
+        if self.unchanged_in_a_row == 0 {
+            return;
+        }
+
+        let intervals = until.since_ms(self.earned_until).checked_div(interval_ms).unwrap_or(0);
+        self.earned_until = self.earned_until.plus_ms(intervals * interval_ms);
+        self.early_checkpoints = self.early_checkpoints.saturating_add(intervals).min(EARLY_CHECKPOINTS_MAX);
+        if self.has_output {
+            self.hurry();
         }
     }
 }

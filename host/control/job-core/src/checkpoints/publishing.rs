@@ -1,8 +1,10 @@
-//! Publishes a job's tables without waiting for the interval: when all source readers have caught up with their initial
-//! backlog, and when input reaches a job that has been idle.
+//! Publishes a job's results without waiting for the interval.
+//!
+//! Tables are published when all source readers have caught up with their initial backlog, and when input reaches a job
+//! that has been idle. Streams are published when their sink reports output (decision 124).
 
 use millrace_graph::JobVertex;
-use millrace_types::{AttemptId, ExecutionState, ProtocolVersion};
+use millrace_types::{AttemptId, CheckpointId, ExecutionState, ProtocolVersion};
 
 use super::coordinator::Coordinator;
 use super::view::Backfill;
@@ -27,6 +29,21 @@ impl Coordinator {
             Ok(reader) => drop(self.catching_up.remove(&reader)),
             Err(reason) => job.drop_message(reason),
         }
+    }
+
+    pub(crate) fn output_pending(&mut self, job: &mut Job, attempt: &AttemptId, after: Option<CheckpointId>) {
+        if let Err(reason) = job.live_task(attempt) {
+            return job.drop_message(reason);
+        }
+        if !job.spec.options.commits_cheaply {
+            return;
+        }
+
+        // A checkpoint in progress may still be written, and use up the time before it.
+        if self.pending.is_empty() {
+            self.pace.earn(job.now, job.spec.checkpoints.interval_ms.unwrap_or_default());
+        }
+        self.pace.output_pending(after);
     }
 
     /// Asks for a checkpoint once every reader has caught up or has reached the end of its input.

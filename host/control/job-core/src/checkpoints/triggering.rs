@@ -55,7 +55,8 @@ impl Coordinator {
             return Some(job.now);
         }
         let paused = self.ended_at.map(|ended| ended.plus_ms(job.spec.checkpoints.min_pause_ms));
-        Some(self.pace.due(job.spec.job, self.triggered_at, interval_ms)).max(paused)
+        let shortest_ms = job.spec.checkpoints.interval_ms_min;
+        Some(self.pace.due(job.spec.job, self.triggered_at, interval_ms, shortest_ms)).max(paused)
     }
 
     /// Returns whether all tasks run or have finished, and a checkpoint of them is useful.
@@ -135,7 +136,7 @@ impl Coordinator {
         if !kind.is_savepoint() {
             self.triggered_at = job.now;
             self.at_once = false;
-            self.pace.triggered();
+            self.pace.triggered(id);
         }
         if complete {
             self.all_acknowledged(job, sources, id, out);

@@ -18,6 +18,7 @@ mod harness;
 mod idle;
 mod keeping;
 mod moving;
+mod pending_output;
 mod pipeline;
 mod properties;
 mod rescaling;

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use millrace_job_core::{CompletedCheckpoint, StoredCheckpoint};
 use millrace_metadata_core::CheckpointPointer;
 use millrace_protocol::SHARED_FOLDER;
-use millrace_storage::{CheckpointStore, CheckpointStoreError, StorageAccess, StorageLocation};
+use millrace_storage::{CheckpointStore, CheckpointStoreError, METADATA_FILE, StorageAccess, StorageLocation};
 use millrace_types::{CheckpointId, Failure, FailureKind, JobId, SnapshotKind};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -166,6 +166,20 @@ pub(crate) async fn delete_files(
 /// Deletes a folder and everything in it. A missing folder counts as deleted.
 pub(crate) async fn delete_folder(storage: &StorageAccess, folder: &StorageLocation) -> Result<(), Failure> {
     storage.delete_folder(folder).await.map_err(of_store)
+}
+
+/// Deletes the folder at `location`, which holds the description of one of a job's checkpoints.
+pub(crate) async fn delete_description(
+    storage: &StorageAccess,
+    job_folder: &StorageLocation,
+    id: CheckpointId,
+    location: &StorageLocation,
+) -> Result<(), Failure> {
+    // A checkpoint's own folder has just one file. On S3, naming it saves a listing.
+    if matches!(location, StorageLocation::S3 { .. }) && *location == job_folder.join(&own_folder(id)) {
+        return delete_files(storage, location, &[METADATA_FILE.into()]).await;
+    }
+    delete_folder(storage, location).await
 }
 
 /// Deletes a savepoint or checkpoint of any job, with its files. Keeps the files that other checkpoints in the same job

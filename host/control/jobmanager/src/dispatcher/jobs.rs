@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use millrace_connector_registry::JobComponents;
 use millrace_graph::StreamGraph;
-use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
+use millrace_job_core::{CompletedCheckpoint, Input, JobView, StartFrom, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
@@ -102,6 +102,16 @@ impl TenantDispatcher {
         Box::pin(self.run_admitted(id, request)).await
     }
 
+    /// Reads the state that a run starts from, if any. Also returns the job that has written it.
+    async fn start_from(&self, settings: &RunSettings) -> Result<Option<(StartFrom, JobId)>, DispatcherError> {
+        let mut found = start::start_from(&self.services.options, &self.tenant, settings).await?;
+        if let Some((start, _)) = &mut found {
+            let checkpoint = Arc::make_mut(&mut start.from.checkpoint);
+            self.services.calls.streams.drop_committed_output(&self.tenant, checkpoint).await;
+        }
+        Ok(found)
+    }
+
     /// As [`Self::run`], whatever the tenant has stored. The caller has checked that earlier.
     pub(crate) async fn run_admitted(
         &self,
@@ -117,7 +127,7 @@ impl TenantDispatcher {
         let checkpoints = settings.checkpoint_options(&services.options)?;
         // Held until the job is recorded.
         let _held = services.folders.hold(&self.tenant, &settings).await?;
-        let (start_from, saved_by) = start::start_from(&services.options, &self.tenant, &settings).await?.unzip();
+        let (start_from, saved_by) = self.start_from(&settings).await?.unzip();
         if let Some(start) = start_from.as_ref().filter(|start| start.claim) {
             services.folders.check_claim(&self.tenant, &start.from.location, request.job).await?;
         }

@@ -40,7 +40,8 @@ impl TenantDispatcher {
     ) -> Result<(StorageLocation, CompletedCheckpoint), DispatcherError> {
         let stored = if from.contains('/') { None } else { Some(self.find_savepoint(from).await?.location) };
         let path = stored.map_or_else(|| from.to_owned(), |location| location.to_string());
-        let (folder, description) = start::named(&self.services.options, &self.tenant, &path).await?;
+        let (folder, mut description) = start::named(&self.services.options, &self.tenant, &path).await?;
+        self.services.calls.streams.drop_committed_output(&self.tenant, &mut description.checkpoint).await;
         Ok((folder, description.checkpoint))
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_connector_api::Delivery;
 use millrace_connector_registry::{sink, source};
-use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
+use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_metadata_core::JobRecord;
@@ -17,6 +17,7 @@ use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::run_settings::RunSettings;
 use crate::job::starved_timers::may_be_endless;
+use crate::job::stream_names::stream_of;
 use crate::planning::planner::Plan;
 use crate::planning::programs::warning_of_lost_keys;
 
@@ -273,15 +274,6 @@ fn of_feedback(graph: &StreamGraph) -> BTreeSet<String> {
         }
     }
     warnings
-}
-
-/// Returns the name of the stream that a connector reads or writes.
-fn stream_of(connector: &NativeConnector) -> Option<String> {
-    if connector.connector != "stream" {
-        return None;
-    }
-    let options: serde_json::Value = serde_json::from_str(&connector.options).ok()?;
-    options["name"].as_str().map(str::to_owned)
 }
 
 /// Returns the warning about the keyed vertex whose key groups divide most unevenly among its subtasks.

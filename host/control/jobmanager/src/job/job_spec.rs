@@ -67,6 +67,7 @@ pub(crate) fn job_spec(
     let has_progressed = record.has_progressed || !(is_new || has_stopped || records.state().spares_jobs());
     let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows);
     let has_at_least_once_sink = has_sink(&graph, |sink| sink.delivery == Delivery::AtLeastOnce);
+    let commits_cheaply = is_periodic && !has_sink(&graph, has_costly_commits);
     Ok(JobSpec {
         job: submission.id,
         tenant: tenant.clone(),
@@ -97,7 +98,7 @@ pub(crate) fn job_spec(
         lost,
         start_from,
         recorded_checkpoint: record.highest_checkpoint.max(begun_at),
-        options: JobOptions { repeats_output, journals_rows, has_progressed, ..job_options },
+        options: JobOptions { repeats_output, journals_rows, commits_cheaply, has_progressed, ..job_options },
     })
 }
 
@@ -110,6 +111,10 @@ pub(crate) fn repeats_output(
     Ok(settings.checkpoint_options(options)?.interval_ms.is_none()
         && settings.job_options(options)?.restart_strategy == RestartStrategy::None
         && has_sink(graph, |sink| sink.delivery.keeps_partial_output()))
+}
+
+fn has_costly_commits(sink: SinkProperties) -> bool {
+    matches!(sink.delivery, Delivery::ExactlyOnce | Delivery::ExactlyOnceWithCheckpoints) && !sink.commits_cheaply
 }
 
 fn has_sink(graph: &JobGraph, is_wanted: impl Fn(SinkProperties) -> bool) -> bool {

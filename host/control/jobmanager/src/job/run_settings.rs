@@ -376,6 +376,7 @@ impl RunSettings {
         let mut checkpoints = self.requested_checkpoint_options(options)?;
         // Rejecting a shorter interval would keep existing jobs from recovering once the operator has raised the minimum.
         checkpoints.interval_ms = checkpoints.interval_ms.map(|ms| ms.max(options.checkpoint_interval_ms_min));
+        checkpoints.interval_ms_min = options.checkpoint_interval_ms_min;
         Ok(checkpoints)
     }
 

@@ -46,6 +46,7 @@ impl JobMaster {
         match command {
             Command::StoreCheckpoint { checkpoint } => {
                 let (id, is_savepoint) = (checkpoint.id, checkpoint.kind.is_savepoint());
+                self.turns.note_stored_checkpoint();
                 let write = self.store(checkpoint);
                 // A savepoint is valid without a pointer.
                 if !is_savepoint {
@@ -324,7 +325,7 @@ async fn delete(
             };
             checkpoint_files::delete_foreign(storage, &folder, &from.checkpoint).await
         }
-        None => checkpoint_files::delete_folder(storage, &folder).await,
+        None => checkpoint_files::delete_description(storage, &job_folder(&spec)?, checkpoint, &folder).await,
     }
 }
 

@@ -18,6 +18,7 @@ use super::deletions::Deletions;
 use super::deployer::Deployer;
 use super::inbox::MasterInbox;
 use super::splits::{self, SplitLister};
+use super::turns::{JobTurns, Turns};
 use super::undecided::Undecided;
 use crate::checkpoints::source_starts::SourceStarts;
 use crate::job::interface::Interface;
@@ -27,6 +28,7 @@ use crate::job::results::{Results, collects};
 use crate::job::views::live_tasks;
 use crate::monitoring::traces::Traces;
 use crate::records::Records;
+use crate::waiting_callers::WaitingCallers;
 use crate::{clock, shell};
 
 /// Holds the handles that a new JobMaster needs, so that callers can start jobs without them.
@@ -38,6 +40,8 @@ pub(crate) struct Launcher {
     pub(crate) operations: Operations,
     pub(crate) registry: JobRegistry,
     pub(crate) traces: Traces,
+    pub(crate) turns: Arc<Turns>,
+    pub(crate) callers: WaitingCallers,
     pub(crate) results_bytes_max: usize,
 }
 
@@ -91,6 +95,7 @@ impl Launcher {
             environment_secrets,
             undecided: Undecided::default(),
             deletions: Deletions::default(),
+            turns: JobTurns::new(self.turns.clone(), self.callers.of(&spec.tenant)),
             inbox,
             warmed: false,
             done: false,

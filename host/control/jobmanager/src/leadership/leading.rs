@@ -231,9 +231,12 @@ async fn services(
         operations: operations.clone(),
         registry: registry.clone(),
         traces: Traces::start(&options.traces),
+        turns: Arc::default(),
+        callers: streams.callers.clone(),
         results_bytes_max: options.results_bytes_max,
     });
     let resumer = Resumer {
+        streams: streams.clone(),
         options: options.clone(),
         records: records.clone(),
         bundles: bundles.clone(),

@@ -69,6 +69,9 @@ pub(crate) async fn route(
             send_to_job(jobs, attempt, JobInput::AwaitingCheckpoint { attempt }).await;
         }
         ToJobManager::CaughtUp { attempt } => send_to_job(jobs, attempt, JobInput::CaughtUp { attempt }).await,
+        ToJobManager::OutputPending { attempt, after } => {
+            send_to_job(jobs, attempt, JobInput::OutputPending { attempt, after }).await;
+        }
         ToJobManager::UpgradeAnswered(answer) => {
             send_to_job(jobs, answer.attempt, JobInput::UpgradeAnswered(answer)).await
         }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use millrace_metadata_core::{Rejection, StreamRecord, TenantChange};
+use millrace_metadata_core::{AppendRules, Rejection, StreamRecord, TenantChange};
 use millrace_streams::Stream;
-use millrace_types::{StreamId, StreamName};
+use millrace_types::{ProtocolVersion, StreamId, StreamName};
 
 use super::Streams;
 use crate::error::DispatcherError;
 use crate::scoped::Scoped;
+use crate::waiting_callers::WaitingCaller;
 
 /// One tenant's streams.
 pub type TenantStreams = Scoped<Streams>;
@@ -48,11 +49,34 @@ impl TenantStreams {
         while self.stream_id(name).is_err() && states.changed().await.is_some() {}
     }
 
-    pub async fn set_retention(&self, name: &StreamName, retention_ms: u64) -> Result<Arc<Stream>, DispatcherError> {
-        let stream = self.stream_to_write(name).await?;
-        let change = TenantChange::SetRetention { stream: stream.id.clone(), retention_ms };
-        self.service.records.change_tenant(&self.tenant, change).await?;
-        Ok(stream)
+    pub async fn set_retention(&self, name: &StreamName, retention_ms: u64) -> Result<(), DispatcherError> {
+        let stream = self.stream_to_write(name).await?.id.clone();
+        self.service.records.change_tenant(&self.tenant, TenantChange::SetRetention { stream, retention_ms }).await
+    }
+
+    /// Returns a stream's rules. One that does not exist yet has the default ones.
+    pub fn append_rules(&self, name: &StreamName) -> AppendRules {
+        let state = self.service.records.state();
+        let record = state.tenant(&self.tenant).and_then(|tenant| tenant.streams.get(name));
+        record.and_then(|record| record.append_rules.as_deref()).cloned().unwrap_or_default()
+    }
+
+    pub async fn set_append_rules(&self, name: &StreamName, rules: AppendRules) -> Result<(), DispatcherError> {
+        let needed = ProtocolVersion::APPEND_RULES;
+        if self.service.records.state().version() < needed {
+            return Err(DispatcherError::Conflict(format!(
+                "a stream's format, headers and key-header need release 0.7 on all processes: wait until `millrace \
+                 cluster status` shows protocol version {needed}"
+            )));
+        }
+
+        let stream = self.stream_to_write(name).await?.id.clone();
+        self.service.records.change_tenant(&self.tenant, TenantChange::SetAppendRules { stream, rules }).await
+    }
+
+    /// Lets the jobs that read `events` or write `answers` commit their output early, until the result is dropped.
+    pub fn add_waiting_caller(&self, events: &StreamName, answers: &StreamName) -> WaitingCaller {
+        self.service.callers.add(&self.tenant, events.clone(), answers.clone())
     }
 
     pub async fn delete_stream(&self, name: &StreamName) -> Result<(), DispatcherError> {

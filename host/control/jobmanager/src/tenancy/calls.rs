@@ -12,7 +12,6 @@ use millrace_graph::{JobGraph, NodeKind};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
 use millrace_streams::Stream;
 use millrace_types::{Failure, FailureKind, JobId, StreamName, TenantId, VertexId};
-use serde_json::Value;
 use tokio::runtime::Handle;
 
 use super::file_meter::FileMeter;
@@ -20,6 +19,7 @@ use super::folders;
 use crate::error::DispatcherError;
 use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::registry::JobRegistry;
+use crate::job::stream_names::stream_of;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::streams::Streams;
@@ -30,7 +30,7 @@ pub(crate) struct Calls {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) records: Records,
     registry: JobRegistry,
-    pub(super) streams: Streams,
+    pub(crate) streams: Streams,
     files: FileMeter,
     pub(crate) failed_records: FailedRecordStore,
     runtime: Handle,
@@ -42,11 +42,8 @@ fn bounds(stream: &Stream) -> Result<LeaderAnswer, DispatcherError> {
 }
 
 fn writes_to(graph: &JobGraph, stream: &StreamName) -> bool {
-    let name = stream.to_string();
     graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| match &node.kind {
-        NodeKind::NativeSink(sink) if sink.connector == "stream" => {
-            serde_json::from_str::<Value>(&sink.options).is_ok_and(|options| options["name"] == name)
-        }
+        NodeKind::NativeSink(sink) => stream_of(sink).as_ref() == Some(stream),
         _ => false,
     })
 }

@@ -102,7 +102,12 @@ impl TenantRecord {
                 }
                 check_count("streams", self.streams.len(), STREAMS_MAX, "delete unused ones")?;
                 let start = StreamPosition::default();
-                self.streams.insert(name, StreamRecord { id, created_at: at, retention_ms, start, deleted_until: 0 });
+                let record =
+                    StreamRecord { id, created_at: at, retention_ms, start, deleted_until: 0, append_rules: None };
+                self.streams.insert(name, record);
+            }
+            TenantChange::SetAppendRules { stream, rules } => {
+                self.stream_mut(&stream)?.append_rules = Some(Arc::new(rules));
             }
             TenantChange::SetRetention { stream, retention_ms } => {
                 self.stream_mut(&stream)?.retention_ms = retention_ms

@@ -56,7 +56,7 @@ pub(crate) enum FromJobManager {
         /// The reason, and what to do.
         reason: String,
     },
-    /// The TaskManager is accepted.
+    /// The TaskManager is accepted. This is repeated when the cluster's version rises.
     Welcome {
         epoch: LeaderEpoch,
         /// The version that both sides speak.

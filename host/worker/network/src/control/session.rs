@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::Stream;
 use millrace_protocol::ToJobManager;
-use millrace_types::{TaskManagerId, VersionRange};
+use millrace_types::{ProtocolVersion, TaskManagerId, VersionRange};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tonic::{Status, Streaming};
@@ -95,7 +95,7 @@ async fn run(
     }
 
     let mut last_heartbeat = Instant::now();
-    let reason = serve(shared, leader.as_ref(), id, &mut incoming, link, &mut last_heartbeat).await;
+    let reason = serve(shared, leader.as_ref(), id, version, &mut incoming, link, &mut last_heartbeat).await;
     if has_stalled(shared, last_heartbeat) {
         leader.stalled().await;
     } else {
@@ -142,6 +142,7 @@ async fn serve(
     shared: &Shared,
     leader: &dyn LeaderHandler,
     id: &TaskManagerId,
+    mut announced_version: ProtocolVersion,
     incoming: &mut Streaming<FromTaskManager>,
     link: &TaskManagerLink,
     last_heartbeat: &mut Instant,
@@ -165,9 +166,15 @@ async fn serve(
                 *last_heartbeat = Instant::now();
 
                 // The TaskManager may have connected just as the cluster's version rose.
-                if let Err(reason) = link.versions().admit(leader.version()) {
+                let version = leader.version();
+                if let Err(reason) = link.versions().admit(version) {
                     return reason;
                 }
+                let welcome = FromJobManager::Welcome { epoch: leader.epoch(), version };
+                if version != announced_version && link.try_push(welcome) {
+                    announced_version = version;
+                }
+
                 link.try_push(FromJobManager::Alive);
                 let job_managers = leader.job_managers();
                 // If the queue is full, the list is sent later. Waiting here would delay the heartbeat timeout.
@@ -253,6 +260,7 @@ fn sender(message: &ToJobManager) -> Option<&TaskManagerId> {
         | ToJobManager::CheckpointDeclined(_)
         | ToJobManager::AwaitingCheckpoint { .. }
         | ToJobManager::CaughtUp { .. }
+        | ToJobManager::OutputPending { .. }
         | ToJobManager::WatermarkReached { .. }
         | ToJobManager::UpgradeAnswered(_)
         | ToJobManager::Used(_) => None,

@@ -37,7 +37,7 @@ use crate::run::failed_records::Reporter;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
 use crate::run::preview::{NoLog, Previewer};
 use crate::run::restore;
-use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
+use crate::run::segment::{NativeSink, NativeSource, OutputReporter, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
 use crate::run::slow_start::SlowStart;
 use crate::run::stop::Stop;
@@ -472,6 +472,10 @@ impl Opener<'_> {
         let uid = node.uid.clone();
         let name = node.name.clone();
         let to_stage = to_stage.map(|outlet| Box::new((id, outlet)));
+        let reporter = sink.wants_early_checkpoints().then(|| {
+            let pending = millrace_task_core::PendingOutput::new(self.task.attempt);
+            Box::new(OutputReporter { pending, outbound: self.environment.outbound.clone() })
+        });
         Ok(Segment::Sink(NativeSink {
             uid,
             name,
@@ -480,6 +484,7 @@ impl Opener<'_> {
             request_bytes: 0,
             prepared: BTreeMap::new(),
             to_stage,
+            reporter,
         }))
     }
 }

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use millrace_connector_api::{PollStatus, Sink, SourceReader};
+use millrace_protocol::ToJobManager;
 use millrace_sandbox::PollStatus as GuestPollStatus;
+use millrace_task_core::PendingOutput;
 use millrace_task_core::split_queue::{ReadStatus, Split};
 use millrace_types::{
     BATCH_BYTES, Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId,
 };
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, HEADER_BYTES};
+use tokio::sync::mpsc;
 
 use crate::run::asynchronous::AsyncSegment;
 use crate::run::guest::{Demand, GuestSegment};
@@ -60,6 +63,14 @@ pub(crate) struct NativeSink {
     pub request_bytes: usize,
     /// The sink's node and the way to its committer or store, if it has one.
     pub to_stage: Option<Box<(NodeId, Outlet)>>,
+    /// Set if the sink [wants early checkpoints](Sink::wants_early_checkpoints).
+    pub reporter: Option<Box<OutputReporter>>,
+}
+
+/// Tells the JobMaster that a sink's output waits for a checkpoint.
+pub(crate) struct OutputReporter {
+    pub pending: PendingOutput,
+    pub outbound: mpsc::Sender<ToJobManager>,
 }
 
 pub(crate) enum Segment {
@@ -184,6 +195,14 @@ impl NativeSink {
         }
 
         self.sink.write(batch).await.map_err(|error| connector_failed(&self.name, error))?;
+        if let Some(reporter) = &mut self.reporter
+            && !batch.is_empty()
+            && let Some(message) = reporter.pending.written()
+        {
+            // This fails only while the TaskManager stops.
+            let _ = reporter.outbound.send(message).await;
+        }
+
         match self.to_stage.as_deref_mut().zip(self.sink.take_rows()) {
             Some(((node, outlet), rows)) => outlet.emit(*node, NATIVE_PORT, rows).await,
             None => Ok(()),
@@ -226,6 +245,9 @@ impl NativeSink {
         let prepared = self.sink.prepare(barrier.checkpoint, barrier.kind).await;
         let prepared = prepared.map_err(|error| connector_failed(&self.name, error))?;
         self.hand_over().await?;
+        if let Some(reporter) = &mut self.reporter {
+            reporter.pending.prepared(barrier.checkpoint);
+        }
         if !prepared.is_empty() {
             self.prepared.insert(barrier.checkpoint, prepared.clone());
         }

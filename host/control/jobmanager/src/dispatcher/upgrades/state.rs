@@ -21,10 +21,11 @@ impl TenantDispatcher {
         allow_non_restored_state: bool,
     ) -> Result<(), DispatcherError> {
         let Some(last) = last_state(&self.job(job)?.record) else { return Ok(()) };
-        let checkpoint = match self.newest_checkpoint(job).await? {
+        let mut checkpoint = match self.newest_checkpoint(job).await? {
             Some(newest) => newest,
             None => start::named(&self.services.options, &self.tenant, &last).await?.1.checkpoint,
         };
+        self.services.calls.streams.drop_committed_output(&self.tenant, &mut checkpoint).await;
         fit_graph(&code.graph, &checkpoint, allow_non_restored_state)?;
         check_types(code, &checkpoint)?;
         self.check_sources(job, code).await

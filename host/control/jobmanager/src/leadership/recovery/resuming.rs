@@ -24,6 +24,7 @@ use crate::planning::bundle_store::BundleStore;
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::planning::planner::Planner;
 use crate::records::Records;
+use crate::streams::Streams;
 
 /// Number of jobs that are resumed concurrently.
 pub(super) const RESUMED_AT_ONCE: usize = 32;
@@ -38,6 +39,7 @@ pub(crate) struct Resumer {
     pub(crate) bundles: BundleStore,
     pub(crate) planner: Planner,
     pub(crate) launcher: Arc<Launcher>,
+    pub(crate) streams: Streams,
 }
 
 /// The result of reading a bundle once: all jobs that need it wait for the first read.
@@ -161,7 +163,10 @@ async fn spec_of(
     let manifest = known.of(resumer, tenant, record).await?;
     let quotas = InstanceQuotas::of(&resumer.records.state(), tenant, Some(submission.id));
     let components = resumer.planner.component_refs(&manifest, &record.components, &quotas);
-    let start_from = start_from.map(|(start, _)| start);
+    let mut start_from = start_from.map(|(start, _)| start);
+    if let Some(start) = start_from.as_mut().filter(|_| restored.is_empty()) {
+        resumer.streams.drop_committed_output(tenant, Arc::make_mut(&mut start.from.checkpoint)).await;
+    }
     let inputs = JobInputs { graph, components, folder: folder.clone(), start_from, restored, lost };
     let mut spec = job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)?;
     let starts = match starts_of(resumer, &spec, &folder).await {

@@ -134,8 +134,16 @@ impl Case {
         let uid = "rows".to_owned();
         let name = "rows".to_owned();
         let sink = Box::new(rows.clone());
-        let sink =
-            NativeSink { uid, name, sink, closed: false, request_bytes: 0, prepared: BTreeMap::new(), to_stage: None };
+        let sink = NativeSink {
+            uid,
+            name,
+            sink,
+            closed: false,
+            request_bytes: 0,
+            prepared: BTreeMap::new(),
+            to_stage: None,
+            reporter: None,
+        };
         let vertex = vertex();
         let progress = ChainProgress::new(&vertex, &[NodeId(0)], &[NodeId(0)]).unwrap();
         let generators = Generators::new(&vertex.nodes, Instant::now());
