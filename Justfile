@@ -248,7 +248,7 @@ _lint-python:
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude /jobs/ tests/ordinary-jobs
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{careless,mirror,neighbours,processes,programs,tables,tenants}.py
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{answers,careless,mirror,neighbours,processes,programs,tables,tenants}.py
 
 _lint-go:
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
@@ -315,6 +315,10 @@ bench-mirror PART *ARGS: build compile
 # Measure stored tables: reads beside PostgreSQL (`speed`, `panels`), or their cost without input (`idle`).
 bench-tables PART *ARGS: build compile
     scripts/python tests/bench/tables.py {{PART}} target/release/millrace {{ARGS}}
+
+# Measure the time from an event to its committed output, and the answers that callers get, on disk and on S3.
+bench-answers *ARGS: build compile
+    {{packages}} scripts/python tests/bench/answers.py {{millrace}} "$@"
 
 # Measure what each tenant with a Python file costs a cluster.
 bench-tenants *ARGS: build

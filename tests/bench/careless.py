@@ -21,6 +21,7 @@ from processes import ROOT, WAIT_S_MAX
 RETRY_S = 0.1
 IMPATIENCE_S = 3
 READERS = 250
+CALLERS = 8
 LEAKED_CONNECTIONS_MAX = 1_000
 LARGE_APPEND = ("0" * 99 + "\n") * 80_000
 
@@ -38,6 +39,13 @@ def app(env, args):
     (env.read(streams.text("{source}"), uid="in").map(step).key_by()
         .fold(lambda count, record: (count or 0) + 1, uid="count").map(lambda pair: pair[0])
         .write(streams.text("{sink}"), uid="out"))
+"""
+
+ECHO = b"""from millrace import application, streams
+
+@application
+def app(env, args):
+    env.read(streams.json("questions"), uid="in").map(dict).write(streams.json("answers"), uid="out")
 """
 
 TABLE = """USE CATALOG millrace;
@@ -125,6 +133,8 @@ class CarelessTenant:
         parsed(client.form("/deployments/loop", job(source="loop", sink="loop")))
         parsed(client.send("POST", "/streams/loop", numbers))
 
+        parsed(client.form("/deployments/echo", ECHO))
+
         uploaded = parsed(client.form("/jars/upload", job(table_of(100))))
         self.large_job = Path(uploaded["filename"]).name
 
@@ -163,6 +173,10 @@ class CarelessTenant:
         time.sleep(random.uniform(0, 5))
         return self.client.send("GET", f"/streams/events?limit=10&from={random.randrange(400_000)}")[0]
 
+    def wait_for_answer(self) -> int:
+        event = json.dumps({"id": uuid.uuid4().hex}).encode()
+        return self.client.send("POST", "/streams/questions?answer=answers&match=id", event)[0]
+
     def leak_connection(self) -> int:
         time.sleep(RETRY_S)
         if len(self.leaked) == LEAKED_CONNECTIONS_MAX:
@@ -195,6 +209,7 @@ class CarelessTenant:
 
         habits: list[Callable[[], int]] = [self.preview, self.upgrade, self.view_state, self.leak_connection]
         habits += [self.test, self.abandon_test, self.query, self.upload] * 4 + [self.plan] * 12 + [self.read] * READERS
+        habits += [self.wait_for_answer] * CALLERS
         for habit in habits:
             threading.Thread(target=repeat, args=[habit], daemon=True).start()
 
