@@ -224,7 +224,11 @@ async fn uncommitted_output_of_a_failed_job_stays_only_if_its_checkpoint_needs_i
     let admin = User::new(&cluster.address(), ADMIN)?;
     let user = User::new(&cluster.address(), &hosted::add_tenant(&admin, "failing").await?)?;
 
-    let options = vec![("execution.checkpointing.interval", "1 h"), ("restart-strategy.type", "none")];
+    let options = vec![
+        ("execution.checkpointing.interval", "1 h"),
+        ("execution.checkpointing.min-pause", "1 h"),
+        ("restart-strategy.type", "none"),
+    ];
     let run = || Run { options: options.clone(), ..Run::default() };
     let copy_to = |sink| Pipe::new(("stream", "name = \"in\""), sink);
     let uncommitted_files = async |count: usize| {

@@ -1,5 +1,7 @@
 //! Output that is committed early, and requests that wait for their answer.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use millrace_client::api::PendingAnswer;
@@ -9,6 +11,7 @@ use millrace_tests::jobs::Run;
 use millrace_tests::native_bundle::{Pipe, write_bundle};
 use millrace_tests::user::User;
 use millrace_tests::{checkpoints, side_by_side, wait};
+use reqwest::multipart::{Form, Part};
 use reqwest::{Method, Url};
 use serde_json::json;
 
@@ -20,6 +23,10 @@ const SAVED_UP: u64 = 10;
 
 fn with_interval(interval: &'static str) -> Run<'static> {
     Run { options: vec![("execution.checkpointing.interval", interval)], ..Run::default() }
+}
+
+fn with_renamed_sink() -> String {
+    COPY.graph().replace("nodes.to", "nodes.renamed").replace("\"to\"", "\"renamed\"")
 }
 
 async fn ask(user: &User, query: &str, key: &str, event: &str) -> Result<Answer> {
@@ -38,6 +45,7 @@ async fn events_get_their_answers() -> Result<()> {
         a_refused_request_stores_nothing,
         a_reader_selects_records_by_a_field,
         committed_output_is_not_state_that_a_new_job_would_lose,
+        a_busy_deployment_can_change_the_uid_of_its_sink,
     )
 }
 
@@ -146,12 +154,43 @@ async fn committed_output_is_not_state_that_a_new_job_would_lose(hosted: &Hosted
     user.cancel(&job).await?;
 
     let folder = tempfile::tempdir()?;
-    let renamed = write_bundle(
-        folder.path(),
-        &COPY.graph().replace("nodes.to", "nodes.renamed").replace("\"to\"", "\"renamed\""),
-    )?;
+    let renamed = write_bundle(folder.path(), &with_renamed_sink())?;
     let job = user.run(&renamed, Run { from: idle.latest_path.as_deref(), ..with_interval("1 h") }).await?;
     ensure!(ask(&user, "&wait=60", "second", r#"{"id": 2}"#).await?.status == 200);
     ensure!(user.get("/streams/out").await?.lines()?.len() == 2);
     user.cancel(&job).await
+}
+
+async fn a_busy_deployment_can_change_the_uid_of_its_sink(hosted: &Hosted) -> Result<()> {
+    let user = hosted.tenant("busy").await?;
+    let deploy = async |graph: String| {
+        let folder = tempfile::tempdir()?;
+        let code = Part::bytes(std::fs::read(write_bundle(folder.path(), &graph)?)?).file_name("copy.mrb");
+        Answer::to(user.request(Method::POST, "/deployments/copy").multipart(Form::new().part("code", code)))
+            .await?
+            .ok()
+    };
+    deploy(COPY.graph()).await?;
+    ensure!(user.json(Method::POST, &format!("{ASK}&wait=60"), json!({ "id": 0 })).await?.status == 200);
+
+    let is_upgraded = AtomicBool::new(false);
+    let upgrade = async {
+        let change = deploy(with_renamed_sink()).await;
+        is_upgraded.store(true, Ordering::Relaxed);
+        change
+    };
+    let call = async {
+        let mut events = 1;
+        while !is_upgraded.load(Ordering::Relaxed) {
+            let answer = user.json(Method::POST, &format!("{ASK}&wait=60"), json!({ "id": events })).await?;
+            ensure!(answer.status == 200, "{answer}");
+            events += 1;
+        }
+        Ok(events)
+    };
+
+    let (change, events) = tokio::try_join!(upgrade, call)?;
+    ensure!(change["status"] == "running", "{change}");
+    ensure!(user.get("/streams/out").await?.lines()?.len() == events);
+    Ok(())
 }

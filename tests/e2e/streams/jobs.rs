@@ -12,7 +12,7 @@ use crate::hosting::customer_server::CustomerServer;
 
 const COPY: Pipe<'_> = Pipe::new(("stream", "name = \"in\""), ("stream", "name = \"out\""));
 
-/// Checkpoints that only the test takes, except that output may trigger a job's first one.
+/// Checkpoints that only the test takes.
 fn on_request() -> Run<'static> {
     let options = vec![("execution.checkpointing.interval", "1 h"), ("execution.checkpointing.min-pause", "1 h")];
     Run { options, ..Run::default() }

@@ -60,6 +60,7 @@ async fn a_body_that_is_not_json_is_rejected(hosted: &Hosted) -> Result<()> {
 async fn a_request_is_stored_once_with_its_headers_and_exact_body(hosted: &Hosted) -> Result<()> {
     let user = hosted.tenant("signed").await?;
     configure(&user, json!({ "headers": ["Authorization"] })).await?.refused(400, "credentials")?;
+    configure(&user, json!({ "headers": ["Host"] })).await?.refused(400, "on the way")?;
     configure(&user, json!({ "key-header": "a b" })).await?.refused(400, "not a header name")?;
     configure(&user, json!({ "headers": ["X-Signature"], "key-header": "X-Delivery" })).await?.ok()?;
 
@@ -81,17 +82,18 @@ async fn a_request_is_stored_once_with_its_headers_and_exact_body(hosted: &Hoste
 
 async fn a_compressed_body_has_the_same_limits(hosted: &Hosted) -> Result<()> {
     let user = hosted.tenant("compressed").await?;
-    let post = async |lines: usize, cut_bytes: usize| {
+    let post = async |coding: &str, lines: usize, cut_bytes: usize| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(format!("{}\n", "x".repeat(1_023)).repeat(lines).as_bytes())?;
         let mut body = encoder.finish()?;
         body.truncate(body.len() - cut_bytes);
-        Answer::to(user.request(Method::POST, "/streams/in").header("content-encoding", "gzip").body(body)).await
+        Answer::to(user.request(Method::POST, "/streams/in").header("content-encoding", coding).body(body)).await
     };
 
-    post(8 * 1_024 + 1, 0).await?.refused(413, "limit")?;
-    post(100, 1).await?.refused(400, "gzip")?;
-    ensure!(post(8 * 1_024, 0).await?.parsed::<Appended>()?.next == 8 * 1_024);
+    post("gzip, br", 1, 0).await?.refused(415, "use gzip")?;
+    post("gzip", 8 * 1_024 + 1, 0).await?.refused(413, "limit")?;
+    post("gzip", 100, 1).await?.refused(400, "gzip")?;
+    ensure!(post("X-Gzip, identity", 8 * 1_024, 0).await?.parsed::<Appended>()?.next == 8 * 1_024);
     Ok(())
 }
 

@@ -41,6 +41,17 @@ pub(crate) fn announced_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
+/// Returns the codings that were applied to a body, in lower case.
+fn content_codings(headers: &HeaderMap) -> Vec<String> {
+    let mut codings = Vec::new();
+    for line in headers.get_all(header::CONTENT_ENCODING) {
+        let line = String::from_utf8_lossy(line.as_bytes()).to_ascii_lowercase();
+        codings.extend(line.split(',').map(|coding| coding.trim().to_owned()));
+    }
+    codings.retain(|coding| !coding.is_empty() && coding != "identity");
+    codings
+}
+
 /// Makes a request's body discard its rest when it is dropped. Many clients read the response only after they have
 /// sent everything, and would miss it if the connection were closed.
 pub(crate) fn discarding_rest(request: Request) -> Request {
@@ -232,8 +243,8 @@ impl<S: Send + Sync> FromRequest<S> for Payload {
         // Each of these would be stored as if it were the content.
         let headers = request.headers();
         let unsupported = |text| Err(RestError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
-        if headers.get(header::CONTENT_ENCODING).is_some_and(|coding| coding != "identity") {
-            return unsupported("This Content-Encoding is not supported here: send the body uncompressed");
+        if !content_codings(headers).is_empty() {
+            return unsupported("Content-Encoding is not supported here: send the body uncompressed");
         }
         if headers.get(header::CONTENT_TYPE).is_some_and(|stated| stated.as_bytes().starts_with(b"multipart/form-data"))
         {
@@ -259,10 +270,13 @@ impl<S: Send + Sync> FromRequest<S> for GzipPayload {
     type Rejection = RestError;
 
     async fn from_request(mut request: Request, state: &S) -> Result<Self, RestError> {
-        let codings: Vec<_> = request.headers().get_all(header::CONTENT_ENCODING).iter().collect();
-        let is_gzip = matches!(codings[..], [coding] if coding.as_bytes().eq_ignore_ascii_case(b"gzip"));
-        if !is_gzip {
-            return Payload::from_request(request, state).await.map(Self);
+        match content_codings(request.headers()).as_slice() {
+            [] => return Payload::from_request(request, state).await.map(Self),
+            [coding] if coding == "gzip" || coding == "x-gzip" => {}
+            _ => {
+                let text = "This Content-Encoding is not supported: use gzip, or send the body uncompressed";
+                return Err(RestError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
+            }
         }
 
         request.headers_mut().remove(header::CONTENT_ENCODING);

@@ -78,7 +78,12 @@ const REST_OPTIONS: &[Setting<()>] = &[
         STREAM_ORIGINS,
         "",
         "comma-separated web origins (https://HOST) whose pages may call /streams with a token",
-        |(), value| origins(value.0).map(drop).map_err(|error| format!("{error:#}")),
+        |(), value| {
+            if value.0.contains('*') {
+                return Err("wildcards are not supported: list each origin".to_owned());
+            }
+            origins(value.0).map(drop).map_err(|error| format!("{error:#}"))
+        },
     ),
 ];
 

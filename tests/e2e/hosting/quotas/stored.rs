@@ -133,7 +133,11 @@ pub(crate) async fn stream_bytes(hosted: &Hosted) -> Result<()> {
     user.delete("/streams/a").await?.ok()?;
     user.append("b", "x".repeat(600_000)).await?;
     // Output counts before it is committed.
-    let options = vec![("execution.checkpointing.interval", "1 h"), ("restart-strategy.type", "none")];
+    let options = vec![
+        ("execution.checkpointing.interval", "1 h"),
+        ("execution.checkpointing.min-pause", "1 h"),
+        ("restart-strategy.type", "none"),
+    ];
     let job = user.start(Pipe::new(MUCH, ("stream", "name = \"c\"")), Run { options, ..Run::default() }).await?;
     let failure = user.wait_failed(&job).await?;
     ensure!(failure.contains("stream-bytes"), "{failure}");

@@ -26,7 +26,9 @@ use crate::patience::Patience;
 use crate::state::RestState;
 
 const WAIT_DEFAULT: Duration = Duration::from_secs(10);
-const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Many proxies give up after 60 s, and the client would then not learn that its event is stored.
+const WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// Maximum length of an id, which becomes part of a URL.
 const ID_BYTES_MAX: usize = 1_024;
@@ -39,7 +41,7 @@ pub(super) struct AnswerQuery {
     /// The top-level field that has the same string or integer in the event and in its answer.
     #[serde(rename = "match")]
     field: Option<String>,
-    /// How long to wait for the answer, such as `30s`: 10 seconds by default, and at most 60.
+    /// How long to wait for the answer, such as `30s`: 10 seconds by default, and at most 55.
     wait: Option<String>,
 }
 
@@ -181,9 +183,13 @@ impl AwaitedAnswer {
             }
             Ok(None) if self.reader.stream.is_none() => format!("the stream \"{name}\" does not exist yet"),
             Ok(None) => format!(
-                "no answer has appeared in the stream \"{name}\" yet. If none comes, check that the job runs, and that \
-                 it writes a JSON object with the same top-level field"
+                "no answer has appeared in the stream \"{name}\" yet. If none comes, check the job's status \
+                 (GET /deployments), and that it writes a JSON object with the same top-level field"
             ),
+            Err(_) if self.reader.stream.as_ref().is_some_and(|stream| stream.record().is_err()) => {
+                self.reader.next = 0;
+                format!("the stream \"{name}\" was deleted")
+            }
             Err(error) => format!("its answer cannot be read: {}", error.into_body().errors.join("; ")),
         };
 

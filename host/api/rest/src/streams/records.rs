@@ -32,7 +32,12 @@ pub(super) fn of_request(
 ) -> Result<Append, RestError> {
     let content = without_byte_order_mark(&body);
     check_text(content)?;
-    if is_one_value {
+    if rules.requires_json && rules.headers.is_some() {
+        // The job gets the exact body, and has to be able to parse it as it is.
+        serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| {
+            RestError::bad_request(format!("This stream accepts only a body that is one JSON value ({error})"))
+        })?;
+    } else if is_one_value {
         check_one_value(content)?;
     } else if rules.requires_json {
         is_one_value = serde_json::from_slice::<IgnoredAny>(content).is_ok();
@@ -170,6 +175,13 @@ mod tests {
         assert_eq!(records("1\r\n\n[2]").unwrap(), "1\n\n[2]\n");
         let refusal = records("1\noops\n").unwrap_err().into_body().errors.concat();
         assert!(refusal.starts_with("Line 2 is not valid JSON"), "{refusal}");
+    }
+
+    #[test]
+    fn a_json_stream_that_keeps_the_exact_body_takes_only_one_plain_value() {
+        let rules = AppendRules { requires_json: true, headers: Some(Vec::new()), key_header: None };
+        let is_taken = |body: &str| of_request(body.into(), &HeaderMap::new(), false, &rules).is_ok();
+        assert_eq!(["{\n}\n", "1\n2\n", "\u{feff}{}", ""].map(is_taken), [true, false, false, false]);
     }
 
     proptest! {

@@ -16,6 +16,16 @@ const HEADER_NAME_BYTES_MAX: usize = 100;
 /// Everyone who may read a stream would learn the sender's credentials from these.
 const CREDENTIAL_HEADERS: [HeaderName; 3] = [header::AUTHORIZATION, header::COOKIE, header::PROXY_AUTHORIZATION];
 
+/// A JobManager replaces or removes these when it forwards a request to the leader.
+const TRANSPORT_HEADERS: [HeaderName; 6] = [
+    header::HOST,
+    header::ORIGIN,
+    header::CONNECTION,
+    header::CONTENT_ENCODING,
+    header::TRANSFER_ENCODING,
+    header::EXPECT,
+];
+
 /// Changes nothing unless all settings are valid.
 pub(super) async fn apply(
     tenant: &TenantStreams,
@@ -69,6 +79,11 @@ fn header_name(stated: &str) -> Result<String, RestError> {
     if CREDENTIAL_HEADERS.contains(&name) {
         return Err(RestError::bad_request(format!(
             "A stream cannot use the header {name}, because it holds the sender's credentials: choose another header"
+        )));
+    }
+    if TRANSPORT_HEADERS.contains(&name) {
+        return Err(RestError::bad_request(format!(
+            "A stream cannot use the header {name}, because it can change on the way to the leader: choose another header"
         )));
     }
     Ok(name.to_string())

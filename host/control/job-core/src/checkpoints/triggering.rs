@@ -55,7 +55,8 @@ impl Coordinator {
             return Some(job.now);
         }
         let paused = self.ended_at.map(|ended| ended.plus_ms(job.spec.checkpoints.min_pause_ms));
-        let shortest_ms = job.spec.checkpoints.interval_ms_min;
+        // The pause also holds back an early checkpoint that is the first after a start.
+        let shortest_ms = job.spec.checkpoints.interval_ms_min.max(job.spec.checkpoints.min_pause_ms);
         Some(self.pace.due(job.spec.job, self.triggered_at, interval_ms, shortest_ms)).max(paused)
     }
 

@@ -21,6 +21,7 @@ use millrace_protocol::{
 };
 use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, SnapshotKind, Timestamp};
 
+use super::completed::CompletedCheckpoint;
 use super::coordinator::Coordinator;
 use super::restoring::fit_graph;
 use super::upgrade::{Upgrade, UpgradeStage};
@@ -133,7 +134,14 @@ impl Coordinator {
         }
         if !in_place {
             if let Some(newest) = self.ladder().next_back() {
-                fit_graph(&code.graph, &newest.stored.checkpoint, allow_non_restored_state)?;
+                let mut state = CompletedCheckpoint::clone(&newest.stored.checkpoint);
+                // The job commits its output when it stops. For streams, the leader then leaves that out of the state.
+                if job.spec.options.commits_cheaply {
+                    for operator in state.operators.values_mut() {
+                        operator.subtasks.values_mut().for_each(|snapshot| snapshot.committables.clear());
+                    }
+                }
+                fit_graph(&code.graph, &state, allow_non_restored_state)?;
             }
             return Ok(None);
         }

@@ -1,11 +1,11 @@
 //! Removes the output that `stream` sinks have committed from a checkpoint that another job is to start from.
 //!
-//! The stored checkpoint of an idle job still names its last output (decision 124). That would count as state of the
-//! sink, and so keep new code without a sink of the same uid from starting.
+//! The stored checkpoint of an idle job still names its last output (decision 124), and so does the savepoint of a stop.
+//! That would count as state of the sink, and keep new code without a sink of the same uid from starting.
 
 use millrace_job_core::CompletedCheckpoint;
 use millrace_protocol::StreamCommittable;
-use millrace_types::TenantId;
+use millrace_types::{SnapshotKind, TenantId};
 
 use super::Streams;
 
@@ -15,7 +15,8 @@ const LOOKUPS_MAX: usize = 256;
 impl Streams {
     /// Keeps all output that is not known to be committed.
     pub(crate) async fn drop_committed_output(&self, tenant: &TenantId, checkpoint: &mut CompletedCheckpoint) {
-        if checkpoint.kind.is_savepoint() {
+        // The warnings about a job that has continued after its savepoint depend on this output.
+        if checkpoint.kind == (SnapshotKind::Savepoint { stop: false }) {
             return;
         }
 
