@@ -60,7 +60,9 @@ class S3Relay:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         upstream = await Connection.to(self.target)
-        await asyncio.gather(self.copy(reader, upstream.writer), self.copy(upstream.reader, writer))
+        # Connections that are still open at the end are cancelled, which asyncio would report as errors.
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.gather(self.copy(reader, upstream.writer), self.copy(upstream.reader, writer))
 
     async def copy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer), contextlib.suppress(ConnectionError):
