@@ -195,7 +195,7 @@ impl AwaitedAnswer {
 
         let target = format!("{name}?{}&from={}&limit=1&follow=true", self.selection, self.reader.next);
         let url = format!("/streams/{target}");
-        // A relative reference stays right behind a proxy that adds a prefix.
+        // A relative reference is also correct if a proxy adds a path prefix.
         let location = HeaderValue::try_from(target);
         let message = format!("The event is stored, but {reason}");
         let mut response = Accepted(PendingAnswer { appended, url, message }).into_response();

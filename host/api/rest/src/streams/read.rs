@@ -1,7 +1,7 @@
 //! `GET /streams/:stream`.
 //!
-//! Invariant: a response has all selected records in order, each whole. If it cannot go on, it is broken off or ends with an
-//! event `error`.
+//! Invariant: a response has all selected records in order, each whole. If it cannot continue, it is aborted, or ends
+//! with an event named `error`.
 
 use std::io;
 

@@ -23,7 +23,7 @@ pub(crate) struct FileCopy(Database);
 /// Why a file was not replaced.
 #[derive(Debug)]
 pub(crate) enum ReplaceError {
-    /// The store still uses the old file, and can go on.
+    /// The store still uses the old file, and remains usable.
     Unchanged(redb::Error),
     /// It is unknown which file would have the name after a crash, so nothing more may be written.
     Undecided(io::Error),
