@@ -262,7 +262,8 @@ async fn a_drain_waits_for_the_last_answers() -> Result<()> {
         let job = Job { rows: 1_000_000, rate: 300, partitioning, options, output };
         let run = Run { parallelism, options: vec![("execution.checkpointing.interval", "1 h")], ..Run::default() };
         let id = cluster.run(&job.bundle(folder.path(), &service)?, run).await?;
-        service.wait_for(|asked| asked.waiting == 20 * parallelism as usize).await?;
+        // Batches differ in size, so the first subtask that is full may block the source before the other one fills up.
+        service.wait_for(|asked| asked.waiting >= 20).await?;
         cluster.wait_for(&id, all_tasks_started).await?;
         let request = checkpoints::drain(&cluster.client, &id, savepoints.to_str().context("a path")?).await?;
         service.answers.send_replace(OPEN);
