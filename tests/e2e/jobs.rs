@@ -17,6 +17,7 @@ mod metrics;
 mod nexmark;
 mod peek;
 mod recovery;
+mod resting;
 mod returned_memory;
 mod slow_calls;
 mod slow_consumer;

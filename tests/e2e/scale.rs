@@ -2,7 +2,7 @@
 //! memory. They have their full size only with `MILLRACE_ACCEPTANCE`, and run one at a time.
 
 mod business;
-mod customers;
+pub(crate) mod customers;
 mod limits;
 mod size;
 mod storage_requests;

@@ -12,7 +12,7 @@ const READ_CSV: &str = "import csv, json, sys; sys.stdin.reconfigure(newline='')
                         print(json.dumps(list(csv.reader(sys.stdin, strict=True))))";
 
 /// The meters of a running job, and those of stored data, which is measured only once a minute.
-const RUNNING: [&str; 9] = [
+const RUNNING: [&str; 10] = [
     "processor-seconds",
     "host-processor-seconds",
     "slot-seconds",
@@ -22,6 +22,7 @@ const RUNNING: [&str; 9] = [
     "compile-seconds",
     "records",
     "bytes",
+    "storage-writes",
 ];
 const STORED: [&str; 3] = ["file-gib-hours", "savepoint-gib-hours", "stream-gib-hours"];
 

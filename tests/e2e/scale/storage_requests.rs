@@ -25,6 +25,9 @@ use super::size::sized;
 /// The leader measures a tenant's storage a minute after a change.
 const SETTLING_TIME: Duration = Duration::from_secs(75);
 
+/// TaskManagers report usage every five seconds, and the leader saves it every ten.
+const USAGE_SAVED_WITHIN: Duration = Duration::from_secs(20);
+
 /// The first lines of the requests that have passed the relay.
 type Requests = Arc<Mutex<Vec<String>>>;
 
@@ -198,5 +201,36 @@ async fn a_busy_job_causes_fewer_requests_with_a_longer_checkpoint_interval() ->
 
     let (often, rarely) = tokio::try_join!(requests_of_busy_job(&first, "1 s"), requests_of_busy_job(&second, "10 s"))?;
     ensure!(rarely < often);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "part of `just acceptance scale`"]
+async fn the_metered_writes_are_those_that_the_server_gets() -> Result<()> {
+    let server = S3Server::start()?;
+    let cluster = CountedCluster::start(&server, "metered").await?;
+    let admin = &cluster.admin;
+    let customer = Customer::sign_up(admin, 0..1).await?.remove(0);
+    cluster.take_requests();
+
+    // The appends fill more than a pack, and the pauses let many of them have checkpoints of their own.
+    customer.deploy(admin, "main", copying_job()?.text("option", "execution.checkpointing.interval=100 ms")).await?;
+    for record in 0..300 {
+        customer.append(admin, record).await?;
+        sleep(Duration::from_millis(20)).await;
+    }
+    customer.output(admin, 300).await?;
+    sleep(USAGE_SAVED_WITHIN).await;
+
+    let days = customer.get(admin, &format!("/tenants/{}/usage/days", customer.name)).await?.ok()?;
+    let rows = days["days"].as_array().into_iter().flatten().filter_map(|day| day["names"].as_array()).flatten();
+    let writes_of = |name: &str| -> u64 {
+        rows.clone().filter(|row| row["name"] == name).filter_map(|row| row["used"]["storage-writes"].as_u64()).sum()
+    };
+    let (of_job, of_tenant) = (writes_of("main"), writes_of(""));
+    let received = cluster.take_requests().iter().filter(|line| line.starts_with("PUT")).count() as u64;
+
+    println!("{received} writes to S3; metered: {of_job} for the deployment, and {of_tenant} for its tenant");
+    ensure!(of_job > 0 && of_tenant >= 300 && (of_job + of_tenant).abs_diff(received) * 10 <= received, "{days}");
     Ok(())
 }

@@ -75,6 +75,7 @@ impl TaskManager {
             cpu_cores: 1,
             memory_bytes: 0,
             allocated: Vec::new(),
+            named_job_slots: 0,
         })
     }
 

@@ -390,6 +390,7 @@ export type components = {
             owner?: string | null;
             pendingVersion?: number | null;
             remedyCodes?: string[];
+            resting?: boolean;
             savepoint?: string | null;
             status: components["schemas"]["DeploymentStatus"];
             version?: number | null;
@@ -1733,6 +1734,7 @@ export type components = {
             "savepoint-gib-hours"?: number;
             "slot-seconds"?: number;
             "state-gib-hours": number;
+            "storage-writes"?: number;
             "stream-gib-hours"?: number;
         };
         UserAccumulator: {

@@ -54,7 +54,7 @@ async fn details(
     let stats = state.services.dispatcher.recent_stats().await;
 
     let warnings = health::of_deployment(&state, &tenant, &declaration, &stats).await;
-    Ok(Json(views::deployment(&tenant, &name, &declaration, &warnings)))
+    Ok(Json(views::deployment(&tenant, &name, &declaration, &warnings, &stats)))
 }
 
 /// `GET /deployments/:name/versions`.

@@ -58,11 +58,12 @@ fn amounts(used: Usage) -> UsedAmounts {
         stream_gib_hours: gib_hours(used.stream_kib_ms),
         compile_seconds: used.compile_ms as f64 / 1e3,
         compile_processor_seconds: used.compile_processor_us as f64 / 1e6,
+        storage_writes: used.storage_writes,
     }
 }
 
 /// Returns each amount with its names as a column and as a metric. Add new ones last, so that no column moves.
-fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 13] {
+fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 14] {
     [
         ("processor-seconds", "processorSeconds", used.processor_seconds),
         ("host-processor-seconds", "hostProcessorSeconds", used.host_processor_seconds),
@@ -77,6 +78,7 @@ fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 13] {
         ("records", "records", used.records as f64),
         ("bytes", "bytes", used.bytes as f64),
         ("compile-processor-seconds", "compileProcessorSeconds", used.compile_processor_seconds),
+        ("storage-writes", "storageWrites", used.storage_writes as f64),
     ]
 }
 

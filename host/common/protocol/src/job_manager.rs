@@ -30,6 +30,9 @@ pub struct TaskManagerRegistration {
     pub memory_bytes: u64,
     /// Slots that an earlier leader granted and that are not free yet, with their jobs.
     pub allocated: Vec<(SlotId, AllocationId, JobId)>,
+    /// Number of further slots, which only named jobs may use. Their indexes follow those of the others.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub named_job_slots: u32,
 }
 
 /// Whether a TaskManager wants to get rid of its tasks.

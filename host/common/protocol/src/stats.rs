@@ -83,6 +83,8 @@ numbers! {
         StateMemoryBytes,
         /// State on the local disk, in bytes.
         StateDiskBytes,
+        /// Number of Wasm instances that are closed because the task is idle.
+        RestingInstances,
     }
 }
 
@@ -221,6 +223,16 @@ impl TaskDetail {
     /// Returns the current value of a gauge.
     pub fn gauge(&self, gauge: TaskGauge) -> u64 {
         self.gauges.get(usize::from(gauge)).copied().unwrap_or(0)
+    }
+
+    /// Returns whether the task's operators have a Wasm instance in memory.
+    pub fn has_instance(&self) -> bool {
+        self.operators.iter().any(|operator| operator.memory_bytes > 0)
+    }
+
+    /// Returns whether the task has closed all of its Wasm instances until it gets work again.
+    pub fn is_resting(&self) -> bool {
+        self.gauge(TaskGauge::RestingInstances) > 0 && !self.has_instance()
     }
 
     /// Returns the statistics of an operator.

@@ -49,6 +49,9 @@ pub struct DeploymentInfo {
     pub owner: Option<String>,
     /// What it is doing.
     pub status: DeploymentStatus,
+    /// Whether its job is idle and has closed its Wasm instances. The next record or timer opens them again.
+    #[serde(default)]
+    pub resting: bool,
     /// The version that runs, or ran last.
     pub version: Option<u32>,
     /// The version that is being deployed.

@@ -44,6 +44,9 @@ pub struct UsedAmounts {
     /// CPU time that the compiler used for uploads.
     #[serde(default)]
     pub compile_processor_seconds: f64,
+    /// Requests that wrote to the cluster's storage: streams, checkpoints, logs and uploads.
+    #[serde(default)]
+    pub storage_writes: u64,
 }
 
 /// Resources used in a month.

@@ -14,6 +14,7 @@ use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
 use crate::checkpoint::{remove_old, with_root_cause};
+use crate::write_counter::count_write;
 use crate::{StorageLocation, digest_of};
 pub use runtimes::StoredRuntime;
 
@@ -146,6 +147,8 @@ impl BlobStore {
     /// # Errors
     /// As [`Self::put`].
     pub async fn put_as(&self, key: &BlobKey, bytes: Bytes) -> Result<(), StorageError> {
+        count_write();
+
         // Overwrite an existing blob: its writer may have died before the blob was durable, or the blob may have been
         // corrupted since. Every writer of this name writes the same bytes, even a former leader.
         match self.store.put(&self.path(key), PutPayload::from_bytes(bytes)).await {

@@ -22,6 +22,7 @@ mod manifest;
 mod s3;
 mod savepoint_archive;
 mod state_writer;
+mod write_counter;
 
 pub use access::StorageAccess;
 pub use blob_store::{BlobStore, StorageError, StoredRuntime};
@@ -43,3 +44,4 @@ pub use manifest::{
 pub use s3::S3Options;
 pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};
 pub use state_writer::state_writer;
+pub use write_counter::WriteCounter;

@@ -31,10 +31,12 @@ pub struct Usage {
     pub compile_ms: u64,
     /// Processor time that compiling uploads took, in microseconds.
     pub compile_processor_us: u64,
+    /// Requests that wrote to the cluster's storage.
+    pub storage_writes: u64,
 }
 
 impl Usage {
-    fn amounts(&mut self) -> [&mut u64; 13] {
+    fn amounts(&mut self) -> [&mut u64; 14] {
         [
             &mut self.processor_us,
             &mut self.memory_kib_ms,
@@ -49,6 +51,7 @@ impl Usage {
             &mut self.stream_kib_ms,
             &mut self.compile_ms,
             &mut self.compile_processor_us,
+            &mut self.storage_writes,
         ]
     }
 

@@ -51,6 +51,10 @@ impl ProtocolVersion {
     pub const PENDING_OUTPUT: Self = Self(18);
     /// From this version on, a stream can have rules for the requests that append to it.
     pub const APPEND_RULES: Self = Self(18);
+    /// From this version on, the small objects of a stream are merged into packs.
+    pub const STREAM_PACKS: Self = Self(18);
+    /// From this version on, the metadata has tenants' storage writes.
+    pub const STORAGE_WRITES: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {

@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use millrace_protocol::PendingRecords;
+use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 use crate::clock::now_ms;
 
 /// Number of intervals between two requests for the ends of its logs, while a reader has no backlog.
-const INTERVALS_AT_REST: u64 = 5;
+const INTERVALS_WITHOUT_BACKLOG: u64 = 5;
 
 /// After this time without an answer, the ends of logs count as unknown.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,11 +49,15 @@ struct Place {
 
 /// The distance between a reader and the ends of its logs, such as partitions.
 #[derive(Debug)]
-pub struct Lag<Log>(Mutex<BTreeMap<Log, Place>>);
+pub struct Lag<Log> {
+    places: Mutex<BTreeMap<Log, Place>>,
+    /// Set if the reader calls [`Self::note_arrival`].
+    arrivals: Option<Notify>,
+}
 
 impl<Log> Default for Lag<Log> {
     fn default() -> Self {
-        Self(Mutex::default())
+        Self { places: Mutex::default(), arrivals: None }
     }
 }
 
@@ -67,7 +72,21 @@ impl Drop for EndWatch {
 
 impl<Log: Ord + Clone + Send + 'static> Lag<Log> {
     fn places(&self) -> MutexGuard<'_, BTreeMap<Log, Place>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// For a reader that learns of new records even while it is not polled. While it has no backlog, nothing asks for
+    /// the ends of its logs.
+    pub fn with_arrivals() -> Self {
+        Self { arrivals: Some(Notify::new()), ..Self::default() }
+    }
+
+    pub fn note_arrival(&self) {
+        self.arrivals.iter().for_each(Notify::notify_one);
+    }
+
+    fn is_behind_or_moving(&self) -> bool {
+        self.places().values().any(|place| place.is_moving || place.end.is_none_or(|end| end > place.next))
     }
 
     /// Records where a poll has ended.
@@ -90,12 +109,18 @@ impl<Log: Ord + Clone + Send + 'static> Lag<Log> {
         let interval_ms = u64::try_from(interval.as_millis()).unwrap_or(u64::MAX).max(1);
         EndWatch(tokio::spawn(async move {
             loop {
-                let turn = now_ms().unsigned_abs() / interval_ms % INTERVALS_AT_REST;
-                let is_behind = |place: &Place| place.is_moving || place.end.is_none_or(|end| end > place.next);
+                let turn = now_ms().unsigned_abs() / interval_ms % INTERVALS_WITHOUT_BACKLOG;
+                let is_due = turn == 0 || lag.arrivals.is_some() || lag.is_behind_or_moving();
                 let logs: Vec<Log> = lag.places().keys().cloned().collect();
-                if !logs.is_empty() && (turn == 0 || lag.places().values().any(is_behind)) {
+                if !logs.is_empty() && is_due {
                     let ends = tokio::time::timeout(ANSWER_TIMEOUT, ask(logs)).await.unwrap_or_default();
                     lag.places().iter_mut().for_each(|(log, place)| place.end = ends.get(log).copied());
+                }
+
+                if let Some(arrivals) = &lag.arrivals
+                    && !lag.is_behind_or_moving()
+                {
+                    arrivals.notified().await;
                 }
 
                 // All readers wake at the same instants, which costs far less than a wake-up for each.
@@ -144,5 +169,29 @@ mod tests {
         }
         lag.polled(&1, 50, Some(50));
         assert_eq!(records(), Some(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_that_learns_of_arrivals_asks_for_nothing_until_then() {
+        let lag = Arc::new(Lag::<u8>::with_arrivals());
+        let end = Arc::new(AtomicU64::new(10));
+        let known = Arc::clone(&end);
+        lag.polled(&0, 10, None);
+        lag.polled(&0, 10, None);
+        let _watch =
+            lag.watch(Duration::from_secs(1), move |_| std::future::ready([(0, known.load(Ordering::Relaxed))].into()));
+        let records_later = async || {
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            lag.pending().map(|pending| pending.records)
+        };
+        assert_eq!(records_later().await, Some(0));
+
+        end.store(15, Ordering::Relaxed);
+        assert_eq!(records_later().await, Some(0));
+        lag.note_arrival();
+        assert_eq!(records_later().await, Some(5));
+
+        end.store(20, Ordering::Relaxed);
+        assert_eq!(records_later().await, Some(10));
     }
 }

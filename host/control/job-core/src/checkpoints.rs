@@ -81,6 +81,7 @@ pub use completed::{
 };
 pub(crate) use coordinator::Coordinator;
 pub use options::{CHECKPOINT_OPTIONS, CheckpointMode, CheckpointOptions, Retention};
+pub use pace::idle_interval_ms;
 pub use restoring::fit_graph;
 pub use summary::Stats;
 pub use view::{

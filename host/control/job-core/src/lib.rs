@@ -64,6 +64,7 @@ pub use checkpoints::{
     Backfill, CHECKPOINT_OPTIONS, CheckpointCounts, CheckpointMode, CheckpointOptions, CheckpointStatus,
     CheckpointSummary, CheckpointView, CheckpointsView, CompletedCheckpoint, InFlightState, OperatorState,
     RestoredView, Retention, SourceState, SplitState, StartFrom, Stats, StoredCheckpoint, VertexStats, fit_graph,
+    idle_interval_ms,
 };
 pub use dropped::{DropReason, Dropped};
 pub use event::{Command, Input, JobCode, RequestId, SnapshotLocation, StopMode, UpgradeEnd, WriteId};

@@ -38,6 +38,8 @@ pub struct JobOptions {
     pub journals_rows: bool,
     /// Whether all transactional sinks are streams or tables, so that additional checkpoints cost little.
     pub commits_cheaply: bool,
+    /// Whether all sources and sinks are streams, which need no barriers while they are idle.
+    pub is_between_streams: bool,
     /// Whether the job would write output again if it went back, and its owner has not agreed to that: it has neither
     /// periodic checkpoints nor a restart strategy.
     pub repeats_output: bool,
@@ -58,6 +60,7 @@ impl Default for JobOptions {
             adaptive: None,
             journals_rows: false,
             commits_cheaply: false,
+            is_between_streams: false,
             repeats_output: false,
             has_progressed: false,
         }

@@ -72,6 +72,7 @@ async fn expire_records(services: Arc<Services>) {
     let mut queue = VisitQueue::with_first_pass(changed_tenants());
     loop {
         queue.run_round(|tenant| expire_records_of(&services, tenant)).await;
+        millrace_streams::forget_old_records();
         for tenant in changed_tenants() {
             queue.add(&tenant, EXPIRY_INTERVAL);
         }

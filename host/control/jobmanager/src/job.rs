@@ -8,6 +8,7 @@ pub(crate) mod failed_record_options;
 pub(crate) mod failed_record_store;
 pub(crate) mod interface;
 pub(crate) mod job_spec;
+pub(crate) mod named_job_slots;
 pub(crate) mod operations;
 pub(crate) mod registry;
 pub(crate) mod results;

@@ -45,6 +45,7 @@ mod secret_keys;
 mod services;
 mod shell;
 mod statements;
+mod storage_writes;
 mod streams;
 mod tables;
 mod tenancy;
@@ -78,7 +79,9 @@ pub use millrace_job_core::{
     SCHEDULER_OPTIONS, SchedulerOptions,
 };
 pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, MemberStatus};
-pub use millrace_resource_core::{SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions};
+pub use millrace_resource_core::{
+    NAMED_JOB_SLOTS_MAX, SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions,
+};
 pub use millrace_sandbox::{MemoryBudget, Purpose, Reservation};
 pub use millrace_streams::{AnswerStart, Append, Appended, Stream, StreamError};
 pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};

@@ -13,6 +13,8 @@ use millrace_metadata::MetadataError;
 use millrace_types::TenantId;
 use tokio::sync::watch;
 
+use crate::storage_writes::StorageWrites;
+
 tokio::task_local! {
     static CURRENT: watch::Sender<Standing>;
 }
@@ -37,10 +39,17 @@ type SharedHolders = Arc<watch::Sender<Holders>>;
 
 /// The work that runs for each tenant; cheap to clone.
 #[derive(Clone, Default)]
-pub struct Mandates(Arc<Mutex<BTreeMap<TenantId, Weak<watch::Sender<Holders>>>>>);
+pub struct Mandates {
+    tenants: Arc<Mutex<BTreeMap<TenantId, Weak<watch::Sender<Holders>>>>>,
+    writes: StorageWrites,
+}
 
 impl Mandates {
-    /// Runs work for a tenant. Its mandate ends when `revoked` completes, or when the tenant's removal begins.
+    pub(crate) fn new(writes: StorageWrites) -> Self {
+        Self { tenants: Arc::default(), writes }
+    }
+
+    /// Runs work for a tenant, which pays for its writes. Its mandate ends when `revoked` completes, or when the tenant's removal begins.
     pub async fn run<T>(
         &self,
         tenant: &TenantId,
@@ -48,6 +57,7 @@ impl Mandates {
         work: impl Future<Output = T>,
     ) -> T {
         let mandate = Mandate::begin(self.holders_of(tenant));
+        let work = self.writes.of(tenant, None).count(work);
         let mut work = pin!(CURRENT.scope(mandate.standing.clone(), work));
 
         // The revocation is polled first, so the work never takes a step with a mandate that is known to have ended.
@@ -76,7 +86,7 @@ impl Mandates {
     }
 
     fn holders_of(&self, tenant: &TenantId) -> SharedHolders {
-        let mut tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.lock().unwrap_or_else(PoisonError::into_inner);
         tenants.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
             tenants.retain(|_, holders| holders.strong_count() > 0);
             let holders = SharedHolders::default();

@@ -26,6 +26,7 @@ use crate::job::registry::JobRegistry;
 use crate::leadership::ledger::progress::LedgerProgress;
 use crate::mandates::{Mandates, check_mandate};
 use crate::mirrors::legacy::history::StoppedMirrors;
+use crate::storage_writes::StorageWrites;
 use crate::tables::directory::Directory;
 
 /// How often an upload tries to begin while its blobs are marked for deletion.
@@ -40,6 +41,7 @@ pub(crate) struct Records {
     pub(crate) epoch: LeaderEpoch,
     pub(crate) ledger: LedgerProgress,
     pub(crate) mandates: Mandates,
+    pub(crate) writes: StorageWrites,
     pub(crate) tables: Directory,
     pub(crate) mirrors: StoppedMirrors,
     metadata: MetadataHandle,
@@ -65,11 +67,13 @@ impl Records {
         jobs: JobRegistry,
         retention: JobRetention,
         ledger: LedgerProgress,
+        writes: StorageWrites,
     ) -> Self {
         Self {
             epoch,
             ledger,
-            mandates: Mandates::default(),
+            mandates: Mandates::new(writes.clone()),
+            writes,
             metadata: metadata.in_epoch(epoch),
             blobs,
             jobs,

@@ -11,9 +11,9 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use millrace_metadata_core::{StreamRecord, TenantChange};
-use millrace_storage::StorageLocation;
+use millrace_storage::{StorageLocation, WriteCounter};
 use millrace_streams::{Catalog, MARKER, Owner, Stream, StreamError, absent, deleted};
-use millrace_types::{Quota, StreamId, StreamName, TenantId, Timestamp};
+use millrace_types::{ProtocolVersion, Quota, StreamId, StreamName, TenantId, Timestamp};
 use tokio::sync::OnceCell;
 
 use crate::clock;
@@ -57,6 +57,14 @@ impl Catalog for TenantCatalog {
 
     fn has_lease(&self) -> bool {
         self.gateways.may_act()
+    }
+
+    fn may_merge(&self) -> bool {
+        self.records.state().version() >= ProtocolVersion::STREAM_PACKS
+    }
+
+    fn write_counter(&self) -> WriteCounter {
+        self.records.writes.of(&self.tenant, None)
     }
 
     fn now(&self) -> Timestamp {
@@ -152,9 +160,10 @@ impl Streams {
         let load = || async {
             let folder = self.folder(tenant, id.id);
             let store = folders::open(&self.options.storage, &folder).await?.ok_or_else(|| absent(id, &folder))?;
-            let stream = Stream::new(id.clone(), owner, store);
+            let stream = Arc::new(Stream::new(id.clone(), owner, store));
             stream.load().await?;
-            Ok::<_, DispatcherError>(Arc::new(stream))
+            stream.merge_in_background();
+            Ok::<_, DispatcherError>(stream)
         };
         cell.get_or_try_init(|| Box::pin(load())).await.cloned()
     }

@@ -179,6 +179,8 @@ impl ResourceCore {
     /// Assigns free slots to the jobs that request them, and notifies the jobs that get none.
     pub(crate) fn place(&mut self, out: &mut Vec<Command>) {
         let demands = self.unmet_demands();
+        let requested: usize = demands.iter().map(|demand| demand.slots as usize).sum();
+        self.registry.list_named_job_slots(requested + self.precedence.slots_on_paper_max());
         if demands.is_empty() {
             return;
         }
@@ -214,7 +216,11 @@ impl ResourceCore {
         let problem = Problem {
             warm: demands.iter().map(|demand| (demand.job, self.warming.warm_task_managers(demand.job))).collect(),
             demands,
-            table_slots: free.union(&freeing).filter(|slot| self.registry.is_table_slot(slot)).cloned().collect(),
+            named_job_slots: free
+                .union(&freeing)
+                .filter(|slot| self.registry.is_named_job_slot(slot))
+                .cloned()
+                .collect(),
             free,
             freeing,
             quotas: self.shared_quotas(),

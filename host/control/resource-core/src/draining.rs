@@ -35,8 +35,12 @@ impl ResourceCore {
             .staying_slots()
             .filter(|(slot, state)| slot.task_manager == *id && state.holder() == Some(job));
         let allocations: Vec<_> = own.filter_map(|(_, state)| Some(state.grant()?.allocation)).collect();
+
+        self.registry.list_named_job_slots(allocations.len());
+        let uses_named_job_slots = self.precedence.profile(job).uses_named_job_slots;
         let free = self.registry.staying_slots().filter(|(_, state)| matches!(state, SlotState::Free));
         let mut free: Vec<_> = free.map(|(slot, _)| slot).filter(|slot| slot.task_manager != *id).collect();
+        free.retain(|slot| uses_named_job_slots || !self.registry.is_named_job_slot(slot));
         if allocations.is_empty() || free.len() < allocations.len() || !self.requests.contains_key(&job) {
             return;
         }

@@ -12,6 +12,8 @@ use crate::workers::WorkerId;
 pub struct JobProfile {
     /// Whether the job fills a materialized table.
     pub is_table: bool,
+    /// Whether it may use the slots that TaskManagers offer only to named jobs.
+    pub uses_named_job_slots: bool,
     /// Whether it is known to have had its slots, also under an earlier leader.
     pub has_run: bool,
     pub submitted_at: Timestamp,
@@ -25,7 +27,7 @@ pub struct KeptSlots {
     pub jobs: Vec<JobId>,
     /// The number of slots that the replaced job has had.
     pub count: u32,
-    pub is_table: bool,
+    pub uses_named_job_slots: bool,
 }
 
 /// The components of a job. Each tenant's are compiled separately.

@@ -29,7 +29,7 @@ mod workers;
 pub use crate::core::ResourceCore;
 pub use dropped::{DropReason, Dropped};
 pub use event::{Code, Command, Input, JobProfile, KeptSlots};
-pub use options::{ResourceOptions, SLOTS_PER_TASK_MANAGER_MAX};
+pub use options::{NAMED_JOB_SLOTS_MAX, ResourceOptions, SLOTS_PER_TASK_MANAGER_MAX};
 pub use registry::TaskManagerView;
 pub use replacements::RESERVATION_MS_MAX;
 pub use solve::{Assignment, Demand, Problem, SharedQuota, solve};

@@ -9,6 +9,7 @@ use millrace_types::TaskManagerId;
 use crate::core::ResourceCore;
 use crate::dropped::DropReason;
 use crate::event::Command;
+use crate::options::NAMED_JOB_SLOTS_MAX;
 use crate::registry::TaskManager;
 use crate::slot::{Grant, SlotState};
 
@@ -47,7 +48,9 @@ impl ResourceCore {
             self.warming.pause_until(self.now.plus_ms(REGISTRATIONS_WAIT_MS));
         }
 
-        let slots = self.granted_before(&registration);
+        // A driver's workers are started for the slots that jobs lack, and that plan knows only one kind of slot.
+        let named_job_slots = if self.workers.is_some() { 0 } else { registration.named_job_slots };
+        let slots = self.granted_before(&registration, named_job_slots);
         let task_manager = TaskManager {
             last_heartbeat: self.now,
             timeout_reset_at: None,
@@ -55,7 +58,8 @@ impl ResourceCore {
             metrics: Arc::default(),
             draining: Draining::No,
             slots,
-            general_slots: registration.slots.saturating_sub(self.options.table_slots),
+            general_slots: registration.slots,
+            named_job_slots,
             registration,
         };
         self.registry.known.insert(task_manager.registration.id.clone(), task_manager);
@@ -64,9 +68,13 @@ impl ResourceCore {
 
     /// Returns the slots of a new TaskManager. A slot that an earlier leader granted stays with its job until the job
     /// releases it.
-    fn granted_before(&mut self, registration: &TaskManagerRegistration) -> Vec<SlotState> {
+    fn granted_before(&mut self, registration: &TaskManagerRegistration, named_job_slots: u32) -> Vec<SlotState> {
         let mut slots = vec![SlotState::Free; registration.slots as usize];
         for (slot, allocation, job) in &registration.allocated {
+            if (slots.len() as u32..registration.slots + named_job_slots).contains(&slot.index) {
+                slots.resize(slot.index as usize + 1, SlotState::Free);
+            }
+
             let grant = Grant { allocation: *allocation, job: *job };
             match slots.get_mut(slot.index as usize).filter(|_| slot.task_manager == registration.id) {
                 Some(state) => *state = SlotState::Allocated { grant, since: self.now },
@@ -94,6 +102,10 @@ impl ResourceCore {
         if !(1..=options.slots_per_task_manager_max).contains(&registration.slots) {
             let max = options.slots_per_task_manager_max;
             return Some(format!("it has {} slots: 1 to {max} are allowed", registration.slots));
+        }
+        if registration.named_job_slots > NAMED_JOB_SLOTS_MAX {
+            let offered = registration.named_job_slots;
+            return Some(format!("it has {offered} slots for named jobs: at most {NAMED_JOB_SLOTS_MAX} are allowed"));
         }
         if self.registry.is_lost(&registration.id) {
             return Some("this id was declared lost: register under a new one".to_owned());

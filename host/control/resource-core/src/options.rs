@@ -5,6 +5,9 @@ use crate::workers::WorkerOptions;
 /// Default limit on the slots of one TaskManager.
 pub const SLOTS_PER_TASK_MANAGER_MAX: u32 = 1_024;
 
+/// Limit on the further slots that one TaskManager offers to named jobs.
+pub const NAMED_JOB_SLOTS_MAX: u32 = 8_192;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResourceOptions {
     /// Longest silence of a TaskManager before it is declared lost, in milliseconds. Flink's `heartbeat.timeout`, with
@@ -19,9 +22,6 @@ pub struct ResourceOptions {
     pub task_managers_max: usize,
     /// Maximum number of slots of one TaskManager.
     pub slots_per_task_manager_max: u32,
-    /// How many of each TaskManager's slots only materialized tables may use. They are its last slots, and are left out
-    /// of the reported totals.
-    pub table_slots: u32,
     /// Native mode, which starts and stops TaskManagers as jobs need them.
     pub workers: Option<WorkerOptions>,
 }
@@ -34,7 +34,6 @@ impl Default for ResourceOptions {
             slot_request_attempts_max: 3,
             task_managers_max: 1_000,
             slots_per_task_manager_max: SLOTS_PER_TASK_MANAGER_MAX,
-            table_slots: 0,
             workers: None,
         }
     }

@@ -79,9 +79,16 @@ impl Precedence {
             .chain(self.replacements.holders())
     }
 
+    /// Returns how many slots may be assigned on paper.
+    pub fn slots_on_paper_max(&self) -> usize {
+        let reserved: usize = self.reservations.values().map(|reservation| reservation.count as usize).sum();
+        reserved + self.replacements.slots_on_paper_max()
+    }
+
     /// Assigns free slots in the order of precedence, and keeps the previous assignments.
     pub fn assign(&self, mut problem: Problem, held: &Assignment) -> Assignment {
-        problem.tables = self.profiles.iter().filter(|(_, profile)| profile.is_table).map(|(job, _)| *job).collect();
+        let named = self.profiles.iter().filter(|(_, profile)| profile.uses_named_job_slots);
+        problem.named_jobs = named.map(|(job, _)| *job).collect();
         problem.demands.sort_by_key(|demand| {
             let profile = self.profile(demand.job);
             (!profile.has_run, profile.submitted_at)
@@ -114,7 +121,7 @@ impl Precedence {
         // Reserved slots are assigned only on paper, so that the new tables find them taken.
         let reserved = self.reservations.iter().map(|(job, it)| Demand { job: *job, slots: it.count, partly: true });
         problem.demands = reserved.collect();
-        problem.tables.extend(self.reservations.keys().filter(|job| !self.profiles.contains_key(job)));
+        problem.named_jobs.extend(self.reservations.keys().filter(|job| !self.profiles.contains_key(job)));
         let on_paper = solve(&problem, &assignment);
 
         problem.demands = new_tables;

@@ -30,9 +30,11 @@ pub(crate) struct TaskManager {
     pub memory_free_bytes: u64,
     pub metrics: Arc<BTreeMap<String, u64>>,
     pub draining: Draining,
+    /// Each placement looks at all of these, so those for named jobs are listed only once they may be needed.
     pub slots: Vec<SlotState>,
-    /// The number of slots that any job may use. The slots after those are for materialized tables.
+    /// The number of slots that any job may use. The slots after those are for named jobs.
     pub general_slots: u32,
+    pub named_job_slots: u32,
 }
 
 /// A snapshot of a TaskManager for readers outside the core.
@@ -44,10 +46,12 @@ pub struct TaskManagerView {
     pub memory_free_bytes: u64,
     /// Metrics of the process at the last heartbeat.
     pub metrics: Arc<BTreeMap<String, u64>>,
-    /// For each slot, the job that holds it or is about to get it.
+    /// For each slot, the job that holds it or is about to get it. Unused slots for named jobs may be left out.
     pub slots: Vec<Option<JobId>>,
-    /// The number of slots that any job may use. The slots after those are for materialized tables.
+    /// The number of slots that any job may use.
     pub general_slots: u32,
+    /// The number of further slots, which only named jobs may use.
+    pub named_job_slots: u32,
     /// Slots that any job could get.
     pub slots_free: u32,
     pub is_draining: bool,
@@ -110,7 +114,18 @@ impl Registry {
         self.known.iter().map(|(id, known)| (id, known.free())).filter(|(_, free)| *free > 0).collect()
     }
 
-    pub fn is_table_slot(&self, slot: &SlotId) -> bool {
+    /// Lists enough free slots for named jobs that any one TaskManager could provide `wanted` of them.
+    pub fn list_named_job_slots(&mut self, wanted: usize) {
+        for known in self.known.values_mut().filter(|known| known.named_job_slots > 0) {
+            let listed = &known.slots[known.general_slots as usize..];
+            let free = listed.iter().filter(|state| matches!(state, SlotState::Free)).count();
+            let offered = (known.general_slots + known.named_job_slots) as usize;
+            let length = known.slots.len().saturating_add(wanted.saturating_sub(free)).min(offered);
+            known.slots.resize(length, SlotState::Free);
+        }
+    }
+
+    pub fn is_named_job_slot(&self, slot: &SlotId) -> bool {
         self.known.get(&slot.task_manager).is_some_and(|task_manager| slot.index >= task_manager.general_slots)
     }
 
@@ -149,6 +164,7 @@ impl TaskManager {
             metrics: Arc::clone(&self.metrics),
             slots: self.slots.iter().map(SlotState::holder).collect(),
             general_slots: self.general_slots,
+            named_job_slots: self.named_job_slots,
             slots_free: self.free(),
             is_draining: self.is_draining(),
         }

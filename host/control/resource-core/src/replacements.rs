@@ -109,6 +109,10 @@ impl Replacements {
         self.0.iter().filter_map(|(change, replacement)| Some((*change, &replacement.slots, replacement.wanted?)))
     }
 
+    pub fn slots_on_paper_max(&self) -> usize {
+        self.0.values().map(|it| it.slots.count.max(it.wanted.unwrap_or(0)) as usize).sum()
+    }
+
     /// Returns for each of those changes how many slots it has neither got nor kept.
     pub fn lacking(&self, problem: &Problem, held: &Assignment) -> BTreeMap<JobId, u32> {
         let on_paper = self.on_paper(problem, held);
@@ -128,10 +132,10 @@ impl Replacements {
         let mut own = Problem { demands: Vec::new(), free: &problem.free | &problem.freeing, ..problem.clone() };
         let mut additional = own.clone();
         for (&change, replacement) in &self.0 {
-            let KeptSlots { jobs, count, is_table, .. } = &replacement.slots;
-            if *is_table {
-                own.tables.insert(change);
-                additional.tables.insert(change);
+            let KeptSlots { jobs, count, uses_named_job_slots, .. } = &replacement.slots;
+            if *uses_named_job_slots {
+                own.named_jobs.insert(change);
+                additional.named_jobs.insert(change);
             }
 
             // A job keeps what it had, even if its tenant's quota has been lowered since.

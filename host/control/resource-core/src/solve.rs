@@ -8,6 +8,8 @@
 //! - A job's slots are packed: first on TaskManagers where it runs already, then on those that have compiled its code,
 //!   then on one after the other by id. That keeps its exchanges within few processes (Flink's default,
 //!   `cluster.evenly-spread-out-slots: false`).
+//! - Slots for named jobs come from the TaskManager that has given out the fewest. Each may offer thousands, so going by
+//!   id would put all jobs on one machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,10 +33,9 @@ pub struct Problem {
     pub free: BTreeSet<SlotId>,
     /// The slots that are about to be free. [`solve`] assigns none of them, but a change can keep them.
     pub freeing: BTreeSet<SlotId>,
-    /// Those of these slots that only `tables` may use. They take these before any others.
-    pub table_slots: BTreeSet<SlotId>,
-    /// The jobs of materialized tables.
-    pub tables: BTreeSet<JobId>,
+    /// Those of these slots that only `named_jobs` may use. They take these before any others.
+    pub named_job_slots: BTreeSet<SlotId>,
+    pub named_jobs: BTreeSet<JobId>,
     /// Limits on the total slots of several jobs.
     pub quotas: Vec<SharedQuota>,
     /// The jobs for which a higher limit on that total holds.
@@ -78,9 +79,9 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
             continue;
         }
 
-        let is_table = problem.tables.contains(&demand.job);
+        let is_named = problem.named_jobs.contains(&demand.job);
         let mut usable: Vec<_> =
-            free.iter().filter(|slot| is_table || !problem.table_slots.contains(slot)).cloned().collect();
+            free.iter().filter(|slot| is_named || !problem.named_job_slots.contains(slot)).collect();
         let of_job = problem.quotas.iter().filter(|quota| quota.jobs.contains(&demand.job));
         let spared = problem.spared.get(&demand.job).copied();
         let room = of_job.map(|quota| quota.room(&assignment, spared)).min().unwrap_or(usize::MAX).min(usable.len());
@@ -93,14 +94,28 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
             .map(|(slot, _)| slot.task_manager.clone())
             .collect();
         let warm = problem.warm.get(&demand.job);
-        usable.sort_by_key(|slot| {
+        let first_free =
+            first_free_indexes(usable.iter().copied().filter(|slot| problem.named_job_slots.contains(slot)));
+        usable.sort_by_cached_key(|slot| {
             let is_warm = warm.is_some_and(|warm| warm.contains(&slot.task_manager));
-            (!serving.contains(&slot.task_manager), !problem.table_slots.contains(slot), !is_warm)
+            let is_general = !problem.named_job_slots.contains(slot);
+            let load = if is_general { 0 } else { first_free[&slot.task_manager] };
+            (!serving.contains(&slot.task_manager), is_general, !is_warm, load)
         });
-        for slot in usable.into_iter().take(missing.min(room)) {
+        let chosen: Vec<SlotId> = usable.into_iter().take(missing.min(room)).cloned().collect();
+        for slot in chosen {
             free.remove(&slot);
             assignment.insert(slot, demand.job);
         }
     }
     assignment
+}
+
+/// Returns the lowest index on each TaskManager among sorted slots. Slots fill up from the front, so it shows the load.
+fn first_free_indexes<'a>(slots: impl Iterator<Item = &'a SlotId>) -> BTreeMap<&'a TaskManagerId, u32> {
+    let mut indexes = BTreeMap::new();
+    for slot in slots {
+        indexes.entry(&slot.task_manager).or_insert(slot.index);
+    }
+    indexes
 }

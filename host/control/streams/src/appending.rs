@@ -8,14 +8,15 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use millrace_metadata_core::StreamPosition;
 use millrace_protocol::{StagedPart, StreamRecords};
-use millrace_storage::CheckpointStoreError;
+use millrace_storage::{CheckpointStoreError, WriteCounter};
 use millrace_types::{STREAM_APPEND_BYTES_MAX, stored_bytes};
 use tokio::sync::oneshot;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::keys::{AnswerStart, KEYS_MAX, KnownKey, SNAPSHOT_INTERVAL};
-use super::object::{self, Head};
-use super::stream::{Append, Appended, Request, Reserved, Stream, Waiting, Writer};
+use super::object::{self, Head, Summary};
+use super::pack::BLOCK_OBJECTS;
+use super::stream::{Append, Appended, Request, Reserved, Stream, Waiting, Writer, first_absent};
 use crate::error::StreamError;
 
 /// Maximum number of requests that wait for a stream's next objects.
@@ -58,40 +59,35 @@ impl Stream {
     pub async fn load(&self) -> Result<(), StreamError> {
         self.check_present().await?;
         let start = self.record()?.start;
-        // Objects before `present` exist, and `absent` does not.
-        let (mut present, mut absent) = (start.object, start.object);
-        while self.head(absent).await?.is_some() {
-            present = absent + 1;
-            absent = present + (present - start.object);
-        }
-        while present < absent {
-            let middle = present + (absent - present) / 2;
-            if self.head(middle).await?.is_some() { present = middle + 1 } else { absent = middle }
-        }
+        let unpacked = self.load_packs(start.object).await?;
+        let present = first_absent(unpacked, |number| async move { Ok(self.head(number).await?.is_some()) }).await?;
+
         self.end.send_replace(start);
         let snapshot = present.saturating_sub(1) / SNAPSHOT_INTERVAL * SNAPSHOT_INTERVAL;
         let read = |number| async move { self.head(number).await?.ok_or_else(|| self.missing(number)) };
         let mut heads = stream::iter(snapshot.max(start.object)..present).map(read).buffered(HEADS_AT_ONCE);
         let mut writer = self.writer.lock().await;
-        while let Some((head, next)) = heads.try_next().await? {
-            self.advance(&mut writer, head, next);
+        while let Some((summary, head)) = heads.try_next().await? {
+            self.advance(&mut writer, summary, head);
         }
         self.list_staged().await?;
         self.catch_up(&mut writer).await
     }
 
-    fn advance(&self, writer: &mut Writer, head: Head, next: StreamPosition) {
-        writer.keys.extend(&head.keys);
-        writer.appended_at = head.appended_at;
-        writer.committed = head.committed;
-        self.end.send_replace(next);
+    /// Moves the end past an object. A packed one has no head, but a later object repeats its keys.
+    fn advance(&self, writer: &mut Writer, summary: Summary, head: Option<Head>) {
+        let (keys, committed) = head.map(|head| (head.keys, head.committed)).unwrap_or_default();
+        writer.keys.extend(&keys);
+        writer.committed = committed;
+        writer.appended_at = summary.appended_at;
+        self.end.send_replace(summary.next);
     }
 
     /// Reads the objects that others have written behind the known end, and deletes the parts that they have committed.
     pub(crate) async fn catch_up(&self, writer: &mut Writer) -> Result<(), StreamError> {
-        while let Some((head, next)) = self.head(self.end().object).await? {
+        while let Some((summary, head)) = self.head(self.end().object).await? {
             self.delete_committed(writer).await?;
-            self.advance(writer, head, next);
+            self.advance(writer, summary, head);
         }
         self.recharge();
         self.delete_committed(writer).await
@@ -156,13 +152,14 @@ impl Stream {
         request: Request,
     ) -> Result<oneshot::Receiver<Result<Appended, StreamError>>, StreamError> {
         let (sender, answer) = oneshot::channel();
+        let counter = WriteCounter::current().unwrap_or_else(|| self.owner.catalog.write_counter());
         let mut shared = self.lock();
         if shared.queue.len() >= QUEUE_MAX {
             return Err(StreamError::Unavailable(format!(
                 "{QUEUE_MAX} appends are already waiting to be written to storage: try again later"
             )));
         }
-        shared.queue.push_back((request, sender));
+        shared.queue.push_back(Waiting { request, answer: sender, counter });
         if !std::mem::replace(&mut shared.is_writing, true) {
             tokio::spawn(Arc::clone(self).write_queue());
         }
@@ -179,19 +176,23 @@ impl Stream {
                 let taken = shared.queue.len().min(BATCH_MAX);
                 shared.queue.drain(..taken).collect()
             };
-            if waiting.is_empty() {
-                return;
-            }
-            let answers = match self.write_object(&mut writer, &waiting).await {
+            let Some(counter) = waiting.first().map(|first| first.counter.clone()) else { return };
+
+            let blocks_before = self.end().object.div_ceil(BLOCK_OBJECTS);
+            let answers = match counter.count(self.write_object(&mut writer, &waiting)).await {
                 Ok(answers) => answers,
                 Err(error) => vec![Err(error); waiting.len()],
             };
             for left in waiting.drain(answers.len()..).rev() {
                 self.lock().queue.push_front(left);
             }
-            for ((_, sender), answer) in waiting.into_iter().zip(answers) {
+            for (waiting, answer) in waiting.into_iter().zip(answers) {
                 // The caller may be gone.
-                let _ = sender.send(answer);
+                let _ = waiting.answer.send(answer);
+            }
+
+            if self.end().object.div_ceil(BLOCK_OBJECTS) > blocks_before {
+                self.merge_in_background();
             }
         }
     }
@@ -209,7 +210,7 @@ impl Stream {
             self.delete_committed(writer).await?;
             let at = self.end();
             let mut batch = Batch::default();
-            for (request, _) in waiting {
+            for Waiting { request, .. } in waiting {
                 if !self.add(&mut batch, writer, request).await {
                     break;
                 }
@@ -299,7 +300,7 @@ impl Stream {
             committed: batch.committed.iter().copied().collect(),
         };
         let encoded = head.encode().map_err(|error| StreamError::Internal(error.to_string()))?;
-        let next = head.next(encoded.len());
+        let summary = head.summary(encoded.len());
         match self.store.write_once(&object::path(at.object), vec![encoded, lines.clone()]).await {
             Err(CheckpointStoreError::Taken { .. }) => return Ok(false),
             written => written?,
@@ -309,17 +310,17 @@ impl Stream {
         self.record()?;
         self.recent.remember(StreamRecords {
             first: at.record,
-            next: next.record,
+            next: summary.next.record,
             appended_at: head.appended_at,
             lines,
         });
-        self.advance(writer, head, next);
+        self.advance(writer, summary, Some(head));
         self.recharge();
         batch.reserved.clear();
         self.delete_committed(writer).await.map(|()| true)
     }
 
-    async fn confirm_lease(&self) -> Result<(), StreamError> {
+    pub(crate) async fn confirm_lease(&self) -> Result<(), StreamError> {
         for _ in 0..LEASE_CHECKS_MAX {
             if self.owner.catalog.has_lease() {
                 return Ok(());

@@ -32,6 +32,15 @@ pub(crate) struct Head {
     pub(crate) committed: Vec<StagedPart>,
 }
 
+/// What a search needs to know of an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Summary {
+    pub(crate) at: StreamPosition,
+    /// The place of the next object.
+    pub(crate) next: StreamPosition,
+    pub(crate) appended_at: Timestamp,
+}
+
 /// The beginning of an object.
 pub(crate) enum Decoded {
     /// Its head, and the offset of its lines.
@@ -87,11 +96,12 @@ impl Head {
         Some(head)
     }
 
-    /// Returns the place of the next object. `offset` is that of the lines.
-    pub(crate) fn next(&self, offset: usize) -> StreamPosition {
+    /// `offset` is that of the lines.
+    pub(crate) fn summary(&self, offset: usize) -> Summary {
         let StreamPosition { object, record, bytes } = self.at;
         let bytes = bytes + stored_bytes(offset as u64 + self.lines_bytes);
-        StreamPosition { object: object + 1, record: record + self.records, bytes }
+        let next = StreamPosition { object: object + 1, record: record + self.records, bytes };
+        Summary { at: self.at, next, appended_at: self.appended_at }
     }
 
     /// Returns the object's records, after checking its lines.

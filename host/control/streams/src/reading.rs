@@ -1,28 +1,42 @@
 //! Reads the records of a stream from a number on.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use millrace_protocol::StreamRecords;
 
+use super::pack::{Pack, block_of};
 use super::stream::Stream;
 use crate::error::StreamError;
 
-/// A read ends once it has so many bytes, or so many objects.
+/// A read ends once it has so many bytes, or so many objects or packs.
 const READ_BYTES: u64 = 1024 * 1024;
 const READ_OBJECTS_MAX: u64 = 256;
+const READ_PACKS_MAX: u64 = 5;
 
 /// Number of objects that are read at the same time, and how much of each before it is known to be wanted.
 const OBJECTS_AT_ONCE: u64 = 16;
 const READ_AHEAD_BYTES: u64 = 64 * 1024;
 
-/// Maximum time that a read waits for records.
+/// Maximum time that a client's read waits for records.
 const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The same for a task. Each idle task asks again after this time, and gives up on an answer after 30 s.
+const TASK_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// Number of places at which readers can go on without a search.
 const BOOKMARKS_MAX: usize = 128;
+
+/// What the first request for an object has found.
+enum Found {
+    Records(StreamRecords),
+    /// The object has this many bytes, which is more than was requested.
+    Large(u64),
+}
 
 impl Stream {
     /// Checks that reading can begin with a record, which may be the next one to be appended.
@@ -35,7 +49,7 @@ impl Stream {
             return Err(self.expired(first));
         }
         if from > self.end().record {
-            self.catch_up(&mut *self.writer.lock().await).await?;
+            Box::pin(self.catch_up(&mut *self.writer.lock().await)).await?;
         }
         let next = self.end().record;
         if from > next {
@@ -52,7 +66,7 @@ impl Stream {
     /// # Errors
     /// As [`Self::check_position`], or if the storage fails.
     pub async fn wait_and_read(&self, from: u64) -> Result<Vec<StreamRecords>, StreamError> {
-        self.wait_and_read_until(from, u64::MAX).await
+        self.read_within(TASK_WAIT_MAX, from, u64::MAX).await
     }
 
     /// Like [`Self::wait_and_read`], but returns only records before the number `until`, which must exceed `from`.
@@ -60,10 +74,14 @@ impl Stream {
     /// # Errors
     /// As [`Self::wait_and_read`].
     pub async fn wait_and_read_until(&self, from: u64, until: u64) -> Result<Vec<StreamRecords>, StreamError> {
+        self.read_within(WAIT_MAX, from, until).await
+    }
+
+    async fn read_within(&self, wait: Duration, from: u64, until: u64) -> Result<Vec<StreamRecords>, StreamError> {
         self.check_position(from).await?;
         let mut end = self.end.subscribe();
         let arrived = end.wait_for(|end| end.record > from || self.record().is_err());
-        if tokio::time::timeout(WAIT_MAX, arrived).await.is_err() {
+        if tokio::time::timeout(wait, arrived).await.is_err() {
             return Ok(Vec::new());
         }
         self.record()?;
@@ -71,7 +89,10 @@ impl Stream {
         if found.is_empty() {
             // The semaphore is never closed.
             let _turn = self.owner.reads.acquire().await;
-            found = self.read_objects(self.locate(from).await?, from..until).await?;
+
+            // These futures are large, and thousands of readers may be waiting above.
+            let object = Box::pin(self.locate(from)).await?;
+            found = Box::pin(self.read_objects(object, from..until)).await?;
         }
 
         found.retain(|records| records.first < until);
@@ -103,38 +124,85 @@ impl Stream {
         }
         while !exact && high - low > 1 {
             let middle = low + (high - low) / 2;
-            let (head, _) = self.head(middle).await?.ok_or_else(|| self.missing(middle))?;
-            if head.at.record <= record { low = middle } else { high = middle }
+            if self.summary(middle).await?.at.record <= record { low = middle } else { high = middle }
         }
         if record < start.record { Err(self.expired(start.record)) } else { Ok(low) }
     }
 
-    async fn read_objects(&self, first: u64, wanted: Range<u64>) -> Result<Vec<StreamRecords>, StreamError> {
-        let numbers = first..self.end().object.min(first + READ_OBJECTS_MAX);
-        let read_start = |number| async move {
-            self.read_start(number, READ_AHEAD_BYTES).await?.ok_or_else(|| self.missing(number))
+    /// Loads the packs that one read can use, from that of the object `first` on.
+    async fn packs_to_read(&self, first: u64, until_record: u64) -> Result<Vec<Arc<Pack>>, StreamError> {
+        if !self.is_packed(first) {
+            return Ok(Vec::new());
+        }
+        let block = block_of(first);
+        let pack = self.pack(block).await?;
+        if pack.end().record >= until_record {
+            return Ok(vec![pack]);
+        }
+
+        // The next blocks are probably about as large as this one.
+        let count = (READ_BYTES / pack.block_bytes().max(1)).min(READ_PACKS_MAX);
+        let until_block = self.lock().packs.until_block.min(block + count);
+        let later = try_join_all((block + 1..until_block).map(|block| self.pack(block))).await?;
+        Ok([vec![pack], later].concat())
+    }
+
+    async fn begin_reading(&self, number: u64, packs: &[Arc<Pack>]) -> Result<Found, StreamError> {
+        if let Some(records) = packs.iter().find_map(|pack| pack.object(number)?.records()) {
+            return Ok(Found::Records(records));
+        }
+
+        let Some((head, offset, start)) = self.read_start(number, READ_AHEAD_BYTES).await? else {
+            // It may have been merged since the read began.
+            return self.read_packed(number).await?.map(Found::Records).ok_or_else(|| self.missing(number));
         };
+        let length = offset as u64 + head.lines_bytes;
+        if (start.len() as u64) < length {
+            return Ok(Found::Large(length));
+        }
+        self.check_records(&head, start.slice(offset..)).map(Found::Records)
+    }
+
+    async fn read_large(&self, number: u64, length: u64) -> Result<StreamRecords, StreamError> {
+        let loading = async move {
+            let (head, offset, content) = self.read_start(number, length).await?.ok_or_else(|| self.missing(number))?;
+            Ok((self.check_records(&head, content.slice(offset..))?, length))
+        };
+        match self.large_objects.get(number, loading).await {
+            // An object with few lines is large if it has many idempotency keys, and may have been merged meanwhile.
+            Err(error) => self.read_packed(number).await?.ok_or(error),
+            records => records,
+        }
+    }
+
+    async fn read_packed(&self, number: u64) -> Result<Option<StreamRecords>, StreamError> {
+        Ok(self.find_pack(number).await?.and_then(|pack| pack.object(number)?.records()))
+    }
+
+    async fn read_objects(&self, first: u64, wanted: Range<u64>) -> Result<Vec<StreamRecords>, StreamError> {
+        let packs = &self.packs_to_read(first, wanted.end).await?;
+        let until = packs.last().map_or(self.end().object.min(first + READ_OBJECTS_MAX), |pack| pack.end().object);
+
         // A few records need only a few objects.
         let at_once = (wanted.end - wanted.start).clamp(1, OBJECTS_AT_ONCE) as usize;
-        let mut starts = stream::iter(numbers).map(read_start).buffered(at_once);
+        let begin = |number| async move { self.begin_reading(number, packs).await.map(|found| (number, found)) };
+        let mut begun = stream::iter(first..until).map(begin).buffered(at_once);
 
         let mut found = Vec::new();
         let mut bytes = 0;
         let mut next = wanted.start;
         while bytes < READ_BYTES
             && next < wanted.end
-            && let Some((head, offset, start)) = starts.try_next().await?
+            && let Some((number, start)) = begun.try_next().await?
         {
-            let length = offset as u64 + head.lines_bytes;
-            let records = if (start.len() as u64) < length {
-                self.read_large(head.at.object, length).await?
-            } else {
-                self.check_records(&head, start.slice(offset..))?
+            let records = match start {
+                Found::Records(records) => records,
+                Found::Large(length) => self.read_large(number, length).await?,
             };
 
-            bytes += length;
+            bytes += records.lines.len() as u64;
             next = records.next;
-            found.push((head.at.object, records));
+            found.push((number, records));
         }
 
         if let Some((number, last)) = found.last() {

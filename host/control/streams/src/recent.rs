@@ -1,9 +1,11 @@
-//! Keeps a stream's newest objects in memory, for readers that keep up. A quiet stream loses them to busier ones.
+//! Keeps a stream's newest objects in memory, for readers that keep up. They stay for a minute at most.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use millrace_protocol::StreamRecords;
+use tokio::time::Instant;
 
 /// Maximum size and number of one stream's objects.
 const STREAM_BYTES_MAX: usize = 1024 * 1024;
@@ -11,6 +13,9 @@ const STREAM_OBJECTS_MAX: usize = 1_024;
 
 /// An object is forgotten once this many bytes have been appended after it, to any stream of this process.
 const TOTAL_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// A reader that has not asked for an object within this time does not keep up anyway.
+const AGE_MAX: Duration = Duration::from_secs(60);
 
 /// About how much memory an object takes besides its records.
 const OVERHEAD_BYTES: usize = 256;
@@ -23,6 +28,11 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Frees the objects that have been in memory for too long. Call it every few seconds.
+pub fn forget_old_records() {
+    lock(&ALL_STREAMS).forget_old();
+}
+
 /// The newest objects of one stream, without gaps.
 #[derive(Default)]
 pub(crate) struct Recent(Arc<Objects>);
@@ -33,8 +43,12 @@ impl Recent {
     }
 
     fn remember_in(&self, history: &Mutex<History>, records: StreamRecords) {
-        let entry =
-            Entry { stream: Arc::downgrade(&self.0), next: records.next, bytes: records.lines.len() + OVERHEAD_BYTES };
+        let entry = Entry {
+            stream: Arc::downgrade(&self.0),
+            next: records.next,
+            bytes: records.lines.len() + OVERHEAD_BYTES,
+            added_at: Instant::now(),
+        };
 
         let mut objects = lock(&self.0);
         if objects.back().is_some_and(|last| last.next != records.first) {
@@ -85,6 +99,7 @@ struct Entry {
     /// The number of the record after the object.
     next: u64,
     bytes: usize,
+    added_at: Instant,
 }
 
 impl History {
@@ -95,8 +110,12 @@ impl History {
     fn add(&mut self, entry: Entry) {
         self.bytes += entry.bytes;
         self.entries.push_back(entry);
+        self.forget_old();
+    }
 
-        while self.bytes > self.bytes_max
+    fn forget_old(&mut self) {
+        let is_old = |entry: &Entry| entry.added_at.elapsed() > AGE_MAX;
+        while (self.bytes > self.bytes_max || self.entries.front().is_some_and(is_old))
             && let Some(oldest) = self.entries.pop_front()
         {
             self.bytes -= oldest.bytes;
@@ -127,5 +146,19 @@ mod tests {
         }
 
         assert_eq!([quiet.starting_at(0).len(), quiet.starting_at(1).len(), busy.starting_at(0).len()], [0, 1, 2]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_quiet_stream_keeps_no_records() {
+        let history = Mutex::new(History::new(TOTAL_BYTES_MAX));
+        let quiet = Recent::default();
+        quiet
+            .remember_in(&history, StreamRecords { first: 0, next: 1, appended_at: Timestamp(0), lines: "a\n".into() });
+
+        for (waited, kept) in [(AGE_MAX / 2, 1), (AGE_MAX, 0)] {
+            tokio::time::advance(waited).await;
+            lock(&history).forget_old();
+            assert_eq!(quiet.starting_at(0).len(), kept);
+        }
     }
 }

@@ -4,6 +4,7 @@ use millrace_metadata_core::{StreamPosition, TenantChange};
 use millrace_types::Timestamp;
 
 use super::object;
+use super::pack::{self, block_of};
 use super::stream::Stream;
 use crate::error::StreamError;
 
@@ -14,6 +15,7 @@ const ROUNDS_MAX: u64 = 20;
 impl Stream {
     /// Deletes the records from before a time.
     pub async fn expire_before(&self, since: Timestamp) -> Result<(), StreamError> {
+        let _upkeep = self.upkeep.lock().await;
         let record = self.record()?;
         let stream = || self.id.clone();
         let start = self.first_since(record.start, since).await?;
@@ -22,11 +24,15 @@ impl Stream {
             self.delete_committed(&mut *self.writer.lock().await).await?;
             self.owner.catalog.change(TenantChange::TrimStream { stream: stream(), start, deleted_until: 0 }).await?;
             self.recent.forget_before(start.record);
-            self.recharge();
         }
+        self.count_expired_savings().await?;
+        self.recharge();
+
         let deleted_until = start.object.min(record.deleted_until + DELETED_AT_ONCE * ROUNDS_MAX);
         for first in (record.deleted_until..deleted_until).step_by(DELETED_AT_ONCE as usize) {
-            let paths: Vec<String> = (first..deleted_until.min(first + DELETED_AT_ONCE)).map(object::path).collect();
+            let until = deleted_until.min(first + DELETED_AT_ONCE);
+            let packs = (block_of(first)..block_of(until)).map(pack::path);
+            let paths: Vec<String> = (first..until).map(object::path).chain(packs).collect();
             self.store.delete(paths).await?;
         }
         if deleted_until > record.deleted_until {
@@ -59,12 +65,12 @@ impl Stream {
         let mut step = 0;
         while low.object < high {
             let number = low.object + step.min((high - low.object) / 2);
-            let (head, next) = self.head(number).await?.ok_or_else(|| self.missing(number))?;
-            if head.appended_at < since {
-                (low, step) = (next, step * 2 + 1);
+            let summary = self.summary(number).await?;
+            if summary.appended_at < since {
+                (low, step) = (summary.next, step * 2 + 1);
             } else {
                 high = number;
-                self.lock().oldest = Some((number, head.appended_at));
+                self.lock().oldest = Some((number, summary.appended_at));
             }
         }
         Ok(low)

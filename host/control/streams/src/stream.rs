@@ -2,19 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
 use millrace_protocol::{StagedPart, StreamRecords};
-use millrace_storage::{CheckpointStore, StorageLocation};
+use millrace_storage::{CheckpointStore, StorageLocation, WriteCounter};
 use millrace_types::{StreamId, Timestamp};
-use tokio::sync::{OnceCell, Semaphore, oneshot, watch};
+use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::keys::{AnswerStart, Keys};
-use super::object::{self, Decoded, Head};
+use super::object::{self, Decoded, Head, Summary};
+use super::pack::Pack;
+use super::packs::Packs;
 use super::recent::Recent;
+use super::shared_loads::SharedLoads;
 use super::staged_cache::StagedCache;
 use crate::error::StreamError;
 
@@ -22,7 +25,7 @@ use crate::error::StreamError;
 pub const MARKER: &str = "created";
 
 /// Number of bytes that are read to get an object's head, unless it turns out to be longer.
-const HEAD_BYTES: u64 = 16 * 1024;
+pub(crate) const HEAD_BYTES: u64 = 16 * 1024;
 
 /// Maximum length of an object's head, in bytes. One with the most keys has about 1 MiB.
 const HEAD_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -45,6 +48,12 @@ pub trait Catalog: Send + Sync {
     /// Returns whether no other leader can have been elected.
     fn has_lease(&self) -> bool;
 
+    /// Returns whether every process that may lead the cluster can read packs.
+    fn may_merge(&self) -> bool;
+
+    /// Returns the counter for the writes that no request or job has asked for.
+    fn write_counter(&self) -> WriteCounter;
+
     /// Returns the time on the leader's clock, which never jumps.
     fn now(&self) -> Timestamp;
 
@@ -58,6 +67,8 @@ pub struct Owner {
     pub bytes: AtomicU64,
     pub(crate) writes: Semaphore,
     pub(crate) reads: Semaphore,
+    /// A tenant merges one block at a time, so that tenants take turns.
+    pub(crate) merges: Semaphore,
 }
 
 impl Owner {
@@ -67,6 +78,7 @@ impl Owner {
             bytes: AtomicU64::new(0),
             writes: Semaphore::new(WRITES_PER_TENANT_MAX),
             reads: Semaphore::new(READS_PER_TENANT_MAX),
+            merges: Semaphore::new(1),
         })
     }
 
@@ -117,7 +129,12 @@ pub(crate) enum Request {
     Staged(StagedPart),
 }
 
-pub(crate) type Waiting = (Request, oneshot::Sender<Result<Appended, StreamError>>);
+pub(crate) struct Waiting {
+    pub(crate) request: Request,
+    pub(crate) answer: oneshot::Sender<Result<Appended, StreamError>>,
+    /// The first request in an object pays for its write.
+    pub(crate) counter: WriteCounter,
+}
 
 /// What only the writer of the next object uses.
 #[derive(Default)]
@@ -140,8 +157,8 @@ pub(crate) struct Shared {
     pub(crate) superseded: BTreeSet<StagedPart>,
     /// Where recent reads have ended: a record, and an object that begins with it.
     pub(crate) bookmarks: VecDeque<(u64, u64)>,
-    /// The large objects that are being loaded or kept, by number.
-    pub(crate) large_objects: BTreeMap<u64, Weak<OnceCell<StreamRecords>>>,
+    pub(crate) packs: Packs,
+    pub(crate) is_merging: bool,
     /// The oldest object, and when it was appended.
     pub(crate) oldest: Option<(u64, Timestamp)>,
     /// The size with which the stream counts in [`Owner::bytes`].
@@ -155,7 +172,11 @@ pub struct Stream {
     /// The place of the next object.
     pub end: watch::Sender<StreamPosition>,
     pub(crate) writer: tokio::sync::Mutex<Writer>,
+    /// Held while a block is merged or records expire, so that neither deletes what the other reads.
+    pub(crate) upkeep: tokio::sync::Mutex<()>,
     pub(crate) recent: Recent,
+    pub(crate) large_objects: SharedLoads<StreamRecords>,
+    pub(crate) loaded_packs: SharedLoads<Arc<Pack>>,
     shared: Mutex<Shared>,
 }
 
@@ -167,8 +188,8 @@ impl Drop for Stream {
 
 impl Stream {
     pub fn new(id: StreamId, owner: Arc<Owner>, store: CheckpointStore) -> Self {
-        let (end, writer, recent, shared) = Default::default();
-        Self { id, owner, store, end, writer, recent, shared }
+        let (end, writer, upkeep, recent, large_objects, loaded_packs, shared) = Default::default();
+        Self { id, owner, store, end, writer, upkeep, recent, large_objects, loaded_packs, shared }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -195,8 +216,9 @@ impl Stream {
     /// Updates the size after a change.
     pub fn recharge(&self) {
         let mut shared = self.lock();
+        let saved_bytes = shared.packs.saved_bytes.saturating_sub(shared.packs.saved_on_expired);
         let size = |record: StreamRecord| {
-            self.end().bytes.saturating_sub(record.start.bytes) + shared.staged.values().sum::<u64>()
+            self.end().bytes.saturating_sub(record.start.bytes + saved_bytes) + shared.staged.values().sum::<u64>()
         };
         let bytes = self.record().map_or(0, size);
         let before = std::mem::replace(&mut shared.charged, bytes);
@@ -240,18 +262,33 @@ impl Stream {
         head.records(lines).map_err(|reason| self.damaged(&object::path(head.at.object), reason))
     }
 
-    /// Returns an object's head and the place of the next one; `None` if it does not exist.
-    pub(crate) async fn head(&self, number: u64) -> Result<Option<(Head, StreamPosition)>, StreamError> {
-        let found = self.read_start(number, HEAD_BYTES).await?;
-        Ok(found.map(|(head, offset, _)| (head.next(offset), head)).map(|(next, head)| (head, next)))
+    /// Returns an object's summary, and its head unless it is packed; `None` if the object does not exist.
+    pub(crate) async fn head(&self, number: u64) -> Result<Option<(Summary, Option<Head>)>, StreamError> {
+        if !self.is_packed(number)
+            && let Some((head, offset, _)) = self.read_start(number, HEAD_BYTES).await?
+        {
+            return Ok(Some((head.summary(offset), Some(head))));
+        }
+        Ok(self.packed_summary(number).await?.map(|summary| (summary, None)))
+    }
+
+    /// Returns the summary of an object before the end.
+    pub(crate) async fn summary(&self, number: u64) -> Result<Summary, StreamError> {
+        let (summary, _) = self.head(number).await?.ok_or_else(|| self.missing(number))?;
+        Ok(summary)
     }
 
     /// Returns the error for an object before the end that does not exist.
     pub(crate) fn missing(&self, number: u64) -> StreamError {
+        self.missing_file(&object::path(number), number)
+    }
+
+    /// Returns the error for a file that does not exist, although it is needed until an object expires.
+    pub(crate) fn missing_file(&self, path: &str, last_object: u64) -> StreamError {
         match self.record() {
             Err(deleted) => deleted,
-            Ok(record) if number < record.start.object => self.expired(record.start.record),
-            Ok(_) => self.damaged(&object::path(number), "it is missing"),
+            Ok(record) if last_object < record.start.object => self.expired(record.start.record),
+            Ok(_) => self.damaged(path, "it is missing"),
         }
     }
 
@@ -262,6 +299,24 @@ impl Stream {
             self.id.name
         ))
     }
+}
+
+/// Returns the first number from `first` on that does not exist, given that none after that one does.
+pub(crate) async fn first_absent<F: Future<Output = Result<bool, StreamError>>>(
+    first: u64,
+    exists: impl Fn(u64) -> F,
+) -> Result<u64, StreamError> {
+    // The numbers before `present` exist, and `absent` does not.
+    let (mut present, mut absent) = (first, first);
+    while exists(absent).await? {
+        present = absent + 1;
+        absent = present + (present - first);
+    }
+    while present < absent {
+        let middle = present + (absent - present) / 2;
+        if exists(middle).await? { present = middle + 1 } else { absent = middle }
+    }
+    Ok(present)
 }
 
 pub fn deleted(stream: &StreamId) -> StreamError {

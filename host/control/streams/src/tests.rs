@@ -1,6 +1,9 @@
 //! Streams against a list of records, with several writers that know nothing of each other, as two leaders would be.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod merging;
+
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -8,7 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
 use millrace_protocol::StreamWriter;
-use millrace_storage::CheckpointStore;
+use millrace_storage::{CheckpointStore, WriteCounter};
 use millrace_types::{JobId, StreamId, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -19,29 +22,48 @@ use crate::error::StreamError;
 
 /// One stream's part of the metadata log.
 #[derive(Clone)]
-struct Recorded(Arc<Mutex<StreamRecord>>, Option<u64>);
+struct Recorded {
+    record: Arc<Mutex<StreamRecord>>,
+    quota: Option<u64>,
+    may_merge: bool,
+    /// Only the leader with the newest number has the lease, unless its number is `None`.
+    leader: Option<u64>,
+    newest_leader: Arc<AtomicU64>,
+    /// Advances by a millisecond with each object.
+    clock_ms: Arc<AtomicU64>,
+    writes: Arc<AtomicU64>,
+}
 
 #[async_trait]
 impl Catalog for Recorded {
     fn now(&self) -> Timestamp {
-        Timestamp(1_000)
+        Timestamp(self.clock_ms.fetch_add(1, Ordering::Relaxed))
     }
 
     fn record(&self, _: &StreamId) -> Option<StreamRecord> {
-        Some(self.0.lock().unwrap().clone())
+        Some(self.record.lock().unwrap().clone())
     }
 
     fn quota(&self) -> Option<u64> {
-        self.1
+        self.quota
     }
 
     fn has_lease(&self) -> bool {
-        true
+        self.leader.is_none_or(|leader| leader == self.newest_leader.load(Ordering::Relaxed))
+    }
+
+    fn may_merge(&self) -> bool {
+        self.may_merge
+    }
+
+    fn write_counter(&self) -> WriteCounter {
+        let writes = Arc::clone(&self.writes);
+        WriteCounter::new(move || _ = writes.fetch_add(1, Ordering::Relaxed))
     }
 
     async fn change(&self, change: TenantChange) -> Result<(), StreamError> {
         let TenantChange::TrimStream { start, deleted_until, .. } = change else { panic!("{change:?}") };
-        let mut record = self.0.lock().unwrap();
+        let mut record = self.record.lock().unwrap();
         (record.start, record.deleted_until) = (start, record.deleted_until.max(deleted_until));
         Ok(())
     }
@@ -55,21 +77,27 @@ impl Stored {
         let record = StreamRecord {
             id: 1,
             created_at: Timestamp(0),
-            retention_ms: 0,
+            retention_ms: 86_400_000,
             start,
             deleted_until: 0,
             append_rules: None,
         };
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join(MARKER), "\n").unwrap();
-        Self(folder, Recorded(Arc::new(Mutex::new(record)), quota))
+        let record = Arc::new(Mutex::new(record));
+        let (newest_leader, clock_ms, writes) = Default::default();
+        Self(folder, Recorded { record, quota, may_merge: false, leader: None, newest_leader, clock_ms, writes })
     }
 
     /// Opens the stream as a new leader does.
     async fn open(&self) -> Arc<Stream> {
+        self.open_with(self.1.clone()).await
+    }
+
+    async fn open_with(&self, catalog: Recorded) -> Arc<Stream> {
         let id = StreamId { name: "s".parse().unwrap(), id: 1 };
         let stream =
-            Stream::new(id, Owner::new(Box::new(self.1.clone())), CheckpointStore::open_local(self.0.path()).unwrap());
+            Stream::new(id, Owner::new(Box::new(catalog)), CheckpointStore::open_local(self.0.path()).unwrap());
         stream.load().await.unwrap();
         Arc::new(stream)
     }

@@ -72,7 +72,7 @@ fn print_job(name: &str, used: &UsedAmounts) {
     println_stdout(&row(name, &amounts(used).map(|(_, value)| value)[..JOB_COLUMNS.len()]));
 }
 
-fn amounts(used: &UsedAmounts) -> [(&'static str, String); 13] {
+fn amounts(used: &UsedAmounts) -> [(&'static str, String); 14] {
     let (seconds, hours) = (|value: f64| format!("{value:.3}"), |value: f64| format!("{value:.6}"));
     [
         ("processor-seconds", seconds(used.processor_seconds)),
@@ -88,6 +88,7 @@ fn amounts(used: &UsedAmounts) -> [(&'static str, String); 13] {
         ("stream-gib-hours", hours(used.stream_gib_hours)),
         ("compile-seconds", seconds(used.compile_seconds)),
         ("compile-processor-seconds", seconds(used.compile_processor_seconds)),
+        ("storage-writes", grouped(used.storage_writes)),
     ]
 }
 

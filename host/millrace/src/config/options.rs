@@ -37,6 +37,7 @@ pub(crate) const RAFT_JOIN: &str = "high-availability.raft.join";
 pub(crate) const SKIPPED_ENTRIES: &str = millrace_metadata::SKIPPED_ENTRIES_OPTION;
 pub(crate) const HA_STORAGE_DIR: &str = "high-availability.storageDir";
 pub(crate) const SLOTS: &str = "taskmanager.numberOfTaskSlots";
+pub(crate) const NAMED_JOB_SLOTS: &str = "taskmanager.named-job-slots";
 pub(crate) const PARALLELISM: &str = "parallelism.default";
 pub(crate) const HEARTBEAT_INTERVAL: &str = "heartbeat.interval";
 pub(crate) const HEARTBEAT_TIMEOUT: &str = "heartbeat.timeout";
@@ -210,6 +211,12 @@ const PROCESS_OPTIONS: &[Setting<()>] = &[
 
 const TASK_OPTIONS: &[Setting<()>] = &[
     Setting::new(SLOTS, "0", "number of task slots per TaskManager; 0 means one per CPU core", checks::COUNT),
+    Setting::new(
+        NAMED_JOB_SLOTS,
+        "0",
+        "further slots that only deployments, mirrors and tables use; `millrace standalone` without --slots has 8192",
+        checks::COUNT,
+    ),
     Setting::new(PARALLELISM, "1", "default parallelism of operators and jobs", checks::COUNT),
     Setting::new(NETWORK_MEMORY, "64 mb", "memory for network buffers between tasks, per TaskManager", checks::SIZE),
     Setting::new(HEARTBEAT_INTERVAL, "500 ms", "interval between TaskManager heartbeats", checks::DURATION),

@@ -117,8 +117,6 @@ pub(crate) struct Start {
     pub(crate) is_standalone: bool,
     /// Whether runtimes may come from the user's cache, and not only from the package.
     pub(crate) uses_cached_runtimes: bool,
-    /// How many slots of this process's own TaskManager are only for materialized tables.
-    pub(crate) table_slots: u32,
     pub(crate) crash_points: CrashPoints,
     /// Starts and stops TaskManagers.
     pub(crate) driver: Option<Arc<native::Driver>>,
@@ -161,8 +159,6 @@ impl Core {
         options.shipped_runtime =
             if start.uses_cached_runtimes { local_runtimes::packaged_or_cached } else { local_runtimes::packaged };
         options.crash_points = start.crash_points;
-        options.resources.table_slots = start.table_slots;
-        options.resources.slots_per_task_manager_max += start.table_slots;
         native::install(&mut options, start.driver.as_ref());
         options.supervisor = start.supervisor.map(|supervisor| supervisor as _);
         if start.adopts {

@@ -3,7 +3,7 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 
 use anyhow::{Context, Result, bail};
-use millrace_jobmanager::SLOTS_PER_TASK_MANAGER_MAX;
+use millrace_jobmanager::{NAMED_JOB_SLOTS_MAX, SLOTS_PER_TASK_MANAGER_MAX};
 
 use crate::config::{self, Configuration};
 
@@ -64,6 +64,18 @@ pub(crate) fn slots(configuration: &Configuration) -> Result<u32> {
     }
     let cores = u32::try_from(cores()).unwrap_or(u32::MAX);
     Ok(if stated == 0 { cores.min(SLOTS_PER_TASK_MANAGER_MAX) } else { stated })
+}
+
+/// Returns the number of further slots that a TaskManager offers to named jobs.
+pub(crate) fn named_job_slots(configuration: &Configuration) -> Result<u32> {
+    let stated = configuration.count(config::NAMED_JOB_SLOTS)?;
+    if stated > NAMED_JOB_SLOTS_MAX {
+        bail!(
+            "{} is {stated}, but a TaskManager has at most {NAMED_JOB_SLOTS_MAX} such slots: start several TaskManagers",
+            config::NAMED_JOB_SLOTS
+        );
+    }
+    Ok(stated)
 }
 
 /// Makes the system send this process SIGINT when its parent exits.

@@ -15,7 +15,7 @@ use millrace_types::{CrashAt, CrashPoint, CrashPoints, TaskManagerId};
 
 use crate::cli::AccessPolicyArgs;
 use crate::config::{self, Configuration};
-use crate::roles::machine::{address, cores, slots};
+use crate::roles::machine::{address, cores, named_job_slots, slots};
 use crate::roles::{PROCESS_LOG, members, native, reserved};
 
 /// Returns the folders named by `--file-root` and the configuration, if any.
@@ -252,6 +252,7 @@ pub(crate) fn task_manager_options(
     let storage = storage(configuration, data_dir.clone())?;
     let mut options = TaskManagerOptions::new(id, slots, data_dir);
     configuration.apply(TaskManagerOptions::SETTINGS, &mut options)?;
+    options.named_job_slots = named_job_slots(configuration)?;
     options.local_state = Some(local_state);
     options.process_log = PROCESS_LOG.clone();
     options.storage = storage;

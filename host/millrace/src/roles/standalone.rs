@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{AccessPolicy, Endpoints};
-use millrace_jobmanager::{GatewayError, TaskManagerGateway};
+use millrace_jobmanager::{GatewayError, NAMED_JOB_SLOTS_MAX, TaskManagerGateway};
 use millrace_protocol::{Answer, LogRequest, LogWanted, Question, ToTaskManager};
 use millrace_storage::BlobStore;
 use millrace_taskmanager::{ComponentSource, TaskManager, TaskManagerHandle, TaskManagerOptions};
@@ -19,10 +19,6 @@ use crate::config::{self, Configuration};
 use crate::progress::{plural, println_stdout};
 use crate::roles::jobmanager::{Core, Start, bind_rest};
 use crate::roles::{block_on, machine, setup, stop_signal};
-
-/// The slots that materialized tables get in addition to the default of one per core. A table holds its slots for good,
-/// but is mostly idle. This is enough to rebuild 50 tables at once.
-const TABLE_SLOTS: u32 = 100;
 
 pub(crate) fn run(options: &Standalone) -> Result<()> {
     options.end_with.map_or(Ok(()), machine::end_with)?;
@@ -39,14 +35,15 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
     let id = TaskManagerId(format!("standalone-{:08x}", std::process::id()));
     let mut task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), policy.clone())?;
 
-    // A number of slots that the user has chosen limits tables too.
-    let table_slots = if configuration.count(config::SLOTS)? == 0 { TABLE_SLOTS } else { 0 };
+    // Named jobs hold their slots for good, but are mostly idle. A number of slots that the user has chosen limits them too.
+    if configuration.count(config::SLOTS)? == 0 && !configuration.is_set(config::NAMED_JOB_SLOTS) {
+        task_manager.named_job_slots = NAMED_JOB_SLOTS_MAX;
+    }
     let slots = task_manager.slots;
-    task_manager.slots += table_slots;
 
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
-        let start = Start { is_standalone: true, uses_cached_runtimes: true, table_slots, ..Start::default() };
+        let start = Start { is_standalone: true, uses_cached_runtimes: true, ..Start::default() };
         let core = Core::start(&configuration, &data_dir, policy, start).await?;
         task_manager.policy = task_manager.policy.with_leader(core.job_manager.leader());
         // The TaskManager registers only once, so there must be a leader.

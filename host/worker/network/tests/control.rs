@@ -174,6 +174,7 @@ fn registration(id: &str) -> ToJobManager {
         cpu_cores: 2,
         memory_bytes: 1,
         allocated: vec![],
+        named_job_slots: 0,
     })
 }
 

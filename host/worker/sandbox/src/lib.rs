@@ -111,6 +111,7 @@ pub use program::detect::is_program;
 pub use program::entry_point::check_entry_point;
 pub use query_budget::{QueryBudget, QueryScheduler};
 pub use sandbox::Sandbox;
+pub use shares::InstanceUse;
 pub use stateless_host::StatelessHost;
 pub use stored_state::{Role, StateReader, StoredState, StoredStateName, WindowEdit};
 pub use thin::{bind_runtime, bound_runtime, is_thin, replace_code};

@@ -42,9 +42,12 @@ pub(crate) fn reserve(configured: Option<u32>) -> Result<(Engine, u32), SandboxE
     Ok((engine, instances_max))
 }
 
+/// Returns the size of the pool. Tenants with few instances use the rest of it if other tenants exhaust the limit.
+pub(crate) fn size_for(instances_max: u32) -> u32 {
+    instances_max.saturating_add(instances_max / 10)
+}
+
 fn engine_for(instances_max: u32, memories_min: u32) -> Result<Engine, SandboxError> {
-    // Tenants with few instances use the spare ones if other tenants exhaust the limit.
-    let spare = instances_max / 10;
-    run_engine(instances_max.saturating_add(spare), memories_min)
+    run_engine(size_for(instances_max), memories_min)
         .map_err(|error| SandboxError::Engine(format!("{error:#}"), instances_max))
 }

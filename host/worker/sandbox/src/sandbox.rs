@@ -24,7 +24,7 @@ use crate::options::SandboxOptions;
 use crate::pool;
 use crate::postgres::PostgresInstance;
 use crate::shared::Shared;
-use crate::shares::Shares;
+use crate::shares::{InstanceUse, Shares};
 use crate::stored_state::StateReader;
 use crate::thin::bound_runtime;
 use crate::ticker::Ticker;
@@ -333,6 +333,11 @@ impl Sandbox {
     /// Returns the size of the linear memory of a tenant's instances, in bytes.
     pub fn memory_of(&self, tenant: &TenantId) -> u64 {
         self.0.shares.memory_of(tenant)
+    }
+
+    /// Returns the instances of a tenant and of the process, including the places that WASI programs keep.
+    pub fn instance_use(&self, tenant: &TenantId) -> InstanceUse {
+        self.0.shares.instance_use(tenant)
     }
 
     /// Returns the number of instances in use in the engine's pool.

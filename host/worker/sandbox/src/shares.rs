@@ -15,6 +15,7 @@ use std::task::{Context, Poll, Waker};
 
 use millrace_types::{SandboxLimits, TenantId};
 
+pub use places::InstanceUse;
 use places::{InstanceLimit, Places, Waiter};
 
 /// The processors of a process, shared by the guests of all tenants.
@@ -58,6 +59,10 @@ impl Shares {
 
     pub(crate) fn memory_of(&self, tenant: &TenantId) -> u64 {
         self.lock().places.memory_of(tenant)
+    }
+
+    pub(crate) fn instance_use(&self, tenant: &TenantId) -> InstanceUse {
+        self.lock().places.instance_use(tenant)
     }
 
     fn change_members<T>(&self, change: impl FnOnce(&mut Places) -> T) -> T {

@@ -39,12 +39,14 @@ impl EpochFence {
 #[derive(Debug)]
 pub struct SlotTable {
     task_manager: TaskManagerId,
+    count: u32,
+    /// Reaches only as far as the highest slot that was ever granted, because there may be thousands of unused ones.
     slots: Vec<Option<Grant>>,
 }
 
 impl SlotTable {
     pub fn new(task_manager: TaskManagerId, slots: u32) -> Self {
-        Self { task_manager, slots: (0..slots).map(|_| None).collect() }
+        Self { task_manager, count: slots, slots: Vec::new() }
     }
 
     /// Grants the requested slot. Repeating a request is valid: the offer may have been lost.
@@ -58,6 +60,10 @@ impl SlotTable {
             tenant: request.tenant.clone(),
             releasing: false,
         };
+        if (self.slots.len() as u32..self.count).contains(&request.slot.index) {
+            self.slots.resize(request.slot.index as usize + 1, None);
+        }
+
         let elsewhere = self.position(request.allocation).is_some_and(|index| index != request.slot.index as usize);
         match self.slots.get_mut(request.slot.index as usize) {
             None => Err(StaleReason::UnknownSlot),

@@ -19,6 +19,7 @@ mod flame;
 mod gauges;
 mod handle;
 mod inquiry;
+mod instance_room;
 mod leaders;
 mod log;
 mod metrics;

@@ -168,6 +168,7 @@ pub(crate) struct TaskMetrics {
     /// Processor time inside and outside the task's guests.
     guest_ns: AtomicU64,
     host_ns: AtomicU64,
+    storage_writes: AtomicU64,
     finished_calls: AtomicU64,
     /// Counts the HTTP requests that the task has waited for. Its guests share it.
     pub finished_requests: Arc<AtomicU64>,
@@ -196,6 +197,7 @@ impl TaskMetrics {
             source: None,
             guest_ns: AtomicU64::new(0),
             host_ns: AtomicU64::new(0),
+            storage_writes: AtomicU64::new(0),
             finished_calls: AtomicU64::new(0),
             finished_requests: Arc::default(),
             last_barrier: AtomicU64::new(0),
@@ -220,6 +222,10 @@ impl TaskMetrics {
 
     pub(crate) fn count_call(&self) {
         self.finished_calls.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_storage_write(&self) {
+        self.storage_writes.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn barrier_passed(&self, checkpoint: CheckpointId) {
@@ -420,7 +426,8 @@ impl TaskMetrics {
         let mut emitted =
             chain.map(|operator| (of(operator, OperatorCounter::RecordsOut), of(operator, OperatorCounter::BytesOut)));
         let (records, bytes) = emitted.find(|(records, _)| *records > 0).unwrap_or_default();
-        Usage { processor_us, host_processor_us, records, bytes, ..Usage::default() }
+        let storage_writes = self.storage_writes.load(Ordering::Relaxed);
+        Usage { processor_us, host_processor_us, records, bytes, storage_writes, ..Usage::default() }
     }
 
     /// Returns all cumulative counters: those of the task, then of each operator, then of the gates.

@@ -20,6 +20,10 @@ pub struct TaskManagerOptions {
     pub id: TaskManagerId,
     /// Number of slots.
     pub slots: u32,
+    /// Number of further slots, which only named jobs may use.
+    pub named_job_slots: u32,
+    /// The idle time after which a task closes its Wasm instances; `None` to keep them until room runs short.
+    pub rest_after: Option<Duration>,
     /// Number of threads that run tasks.
     pub cores: usize,
     /// Data folder of the process. Task logs go into its `logs` subfolder.
@@ -85,6 +89,14 @@ impl TaskManagerOptions {
             "memory limit for a task's timers; the disk backend spills further timers to disk",
             |options, value| value.bytes().map(|bytes| options.timer_bytes_max = bytes),
         ),
+        Setting::new(
+            "taskmanager.sandbox.rest-after",
+            "0",
+            "idle time after which a task closes its Wasm instances; 0 means only when instances or memory run short",
+            |options, value| {
+                value.duration_ms().map(|ms| options.rest_after = (ms > 0).then(|| Duration::from_millis(ms)))
+            },
+        ),
     ];
 
     /// Returns the default options: one thread per core, and no access to folders or origins for native connectors.
@@ -92,6 +104,8 @@ impl TaskManagerOptions {
         let unset = Self {
             id,
             slots,
+            named_job_slots: 0,
+            rest_after: None,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             data_dir,
             policy: AccessPolicy::none(),

@@ -21,7 +21,6 @@ const RESOURCES: ResourceOptions = ResourceOptions {
     slot_request_attempts_max: 3,
     task_managers_max: 100,
     slots_per_task_manager_max: 8,
-    table_slots: 0,
     workers: None,
 };
 

@@ -25,6 +25,7 @@ const METERS: Record<keyof UsedAmounts, Meter> = {
   "compile-processor-seconds": { label: "Compiler CPU", unit: "s", ofTenant: true },
   records: { label: "Records read", format: formatCount },
   bytes: { label: "Bytes read", format: formatBytes },
+  "storage-writes": { label: "Storage writes", format: formatCount },
   "memory-gib-hours": { label: "Memory", unit: "GiB·h" },
   "live-state-gib-hours": { label: "State", unit: "GiB·h" },
   "state-gib-hours": { label: "Checkpoints", unit: "GiB·h" },

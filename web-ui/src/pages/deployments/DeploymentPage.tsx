@@ -70,7 +70,7 @@ function Head({ deployment, versions }: PartProps): ReactElement {
     <>
       <div className="pagehead">
         <h1 className="wrap-anywhere">{name}</h1>
-        <Status status={status} testid="deployment-status" />
+        <Status status={status} resting={deployment.resting} testid="deployment-status" />
         <span className="spread" />
         <div className="row" role="group" aria-label="Actions">
           <ActionButton label="Deploy" least="developer" look="primary" refusal={busy} onClick={() => setOpen("Deploy")} />

@@ -15,7 +15,7 @@ import { Status } from "./parts";
 
 const COLUMNS: TableColumn<DeploymentInfo>[] = [
   { label: "Name", cell: ({ name, owner }) => <Link to={["deployment", name]} query={{ owner }}>{owner == null ? name : `${owner} / ${name}`}</Link> },
-  { label: "Status", cell: ({ status }) => <Status status={status} /> },
+  { label: "Status", cell: ({ status, resting }) => <Status status={status} resting={resting} /> },
   { label: "Version", cell: ({ version }) => version ?? "–" },
   { label: "Problem", cell: ({ failure, warnings, error }) => <span className="clamp prose">{parseFailure(failure ?? warnings?.[0] ?? error ?? "").cause}</span> },
 ];

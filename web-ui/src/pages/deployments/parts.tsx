@@ -19,8 +19,15 @@ const TONES: Record<DeploymentStatus | VersionOutcome, string> = {
   "rolled-back": "bad",
 };
 
-export function Status({ status, testid }: { status: DeploymentStatus | VersionOutcome; testid?: string }): ReactElement {
-  return <span className={`badge tone-${TONES[status]}`} data-testid={testid}>{status.toUpperCase()}</span>;
+interface StatusProps {
+  status: DeploymentStatus | VersionOutcome;
+  resting?: boolean | undefined;
+  testid?: string;
+}
+
+export function Status({ status, resting = false, testid }: StatusProps): ReactElement {
+  const hint = resting ? "The job is idle, and has closed its Wasm instances until the next record or timer." : undefined;
+  return <span className={`badge tone-${TONES[status]}`} title={hint} data-testid={testid}>{resting ? "RESTING" : status.toUpperCase()}</span>;
 }
 
 /** Reports the response to a change, which may still be under way. */

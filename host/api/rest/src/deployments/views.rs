@@ -2,7 +2,7 @@
 
 use millrace_job_core::declared::{Declaration, End, Entry, History, Stage, Verdict};
 use millrace_job_core::replacing::Jobs;
-use millrace_jobmanager::{DeclaredName, TenantNamedJobs, now, visible_arguments};
+use millrace_jobmanager::{ClusterStats, DeclaredName, TenantNamedJobs, now, visible_arguments};
 use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
 use millrace_types::{JobId, JobStatus, Role, Warning};
 
@@ -14,6 +14,7 @@ pub(crate) fn deployment(
     name: &DeclaredName,
     declaration: &Declaration,
     warnings: &[Warning],
+    stats: &ClusterStats,
 ) -> DeploymentInfo {
     let run = declaration.current.as_ref();
     let job_status = run.and_then(|run| match &run.end {
@@ -41,6 +42,7 @@ pub(crate) fn deployment(
         name: name.name.clone(),
         owner: name.stated_owner().map(str::to_owned),
         status,
+        resting: status == DeploymentStatus::Running && run.is_some_and(|run| stats.is_resting(run.job)),
         version: declaration.history.current,
         pending_version: declaration.history.pending().map(|entry| entry.number),
         job_id: run.map(|run| run.job.to_string()),

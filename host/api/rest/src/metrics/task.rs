@@ -120,6 +120,7 @@ impl Subject<'_> {
             put(metrics, "currentInputWatermark", Value::Whole(watermark));
         }
         if self.of_vertex().segments.iter().any(|segment| segment.component.is_some()) {
+            put(metrics, "isResting", Value::Flag(detail.is_resting()));
             self.put_sandbox(metrics, detail);
         }
     }

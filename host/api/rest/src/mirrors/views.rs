@@ -18,7 +18,7 @@ pub(super) struct Viewer<'a> {
 
 impl Viewer<'_> {
     pub(super) async fn describe(&self, Mirror { name, declaration, definition, .. }: Mirror) -> MirrorInfo {
-        let named = deployment(self.tenant.named_jobs(), &name, &declaration, &[]);
+        let named = deployment(self.tenant.named_jobs(), &name, &declaration, &[], &Default::default());
         let mut info = MirrorInfo {
             name: named.name,
             status: if named.status == DeploymentStatus::Paused { DeploymentStatus::Stopped } else { named.status },

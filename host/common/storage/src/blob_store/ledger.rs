@@ -6,6 +6,7 @@ use object_store::path::Path;
 use object_store::{ObjectStoreExt, PutPayload};
 
 use super::{BlobStore, StorageError};
+use crate::write_counter::count_write;
 
 /// No tenant's name begins with '_'.
 const LEDGER: &str = "_ledger";
@@ -45,6 +46,7 @@ impl BlobStore {
     /// [`StorageError::Write`].
     pub async fn write_ledger(&self, name: &str, bytes: Bytes) -> Result<(), StorageError> {
         let (path, blob) = self.ledger_file(name);
+        count_write();
         let written = self.store.put(&path, PutPayload::from_bytes(bytes)).await;
         written.map(drop).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
     }

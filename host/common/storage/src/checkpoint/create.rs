@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
 use crate::StorageLocation;
+use crate::write_counter::count_write;
 
 /// Maximum number of attempts to send a file to S3. A lost response or a conflicting request causes a retry.
 const PUTS_MAX: u32 = 5;
@@ -56,6 +57,7 @@ impl CheckpointStore {
     }
 
     async fn put_new(&self, path: &StorePath, payload: PutPayload) -> Result<(), Error> {
+        count_write();
         let key = self.key(path);
         let put = self.store.put_opts(&key, payload.clone(), PutMode::Create.into()).await;
         match put {

@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::create::Found;
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
+use crate::write_counter::count_write;
 
 /// The beginning of the name of a local file while it is written.
 const UNNAMED: &str = ".writing-";
@@ -66,6 +67,7 @@ impl CheckpointStore {
             // One request whatever the size: not all servers complete a multipart upload atomically.
             return self.create(&path, PutPayload::from_iter(chunks.clone()), checksum()).await;
         };
+        count_write();
         let (root, name, content) = (root.clone(), path.as_str().to_owned(), chunks.clone());
         let created = tokio::task::spawn_blocking(move || create_local(&root, &name, &content));
         match created.await.map_err(|_| CheckpointStoreError::Closed)? {

@@ -19,6 +19,7 @@ use super::create::{Found, is_in_doubt};
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
 use crate::StorageLocation;
+use crate::write_counter::count_write;
 
 /// Number of bytes gathered before they are written to a local file.
 const LOCAL_PART_BYTES: usize = 1024 * 1024;
@@ -79,6 +80,13 @@ impl CheckpointFileWriter {
         PutPayload::from_iter(std::mem::take(&mut self.gathered))
     }
 
+    /// A local file counts as one write, however many parts it has.
+    fn count_s3_request(&self) {
+        if !self.store.is_local() {
+            count_write();
+        }
+    }
+
     async fn put_part(&mut self) -> Result<(), CheckpointStoreError> {
         let name = self.store.name_of(&self.path);
         self.parts += 1;
@@ -86,10 +94,12 @@ impl CheckpointFileWriter {
             let cause = format!("an S3 object has at most {PARTS_MAX} parts of {S3_PART_BYTES} bytes").into();
             return Err(CheckpointStoreError::Write { path: name, cause });
         }
+        self.count_s3_request();
         let part = self.take_gathered();
         let upload = match &mut self.upload {
             Some(upload) => upload,
             none => {
+                count_write();
                 let begun = self.store.store.put_multipart(&self.store.key(&self.path)).await;
                 let begun = begun.map_err(|cause| CheckpointStoreError::write(name.clone(), cause))?;
                 none.insert(Upload { inner: Some(begun), location: self.store.location.clone() })
@@ -121,6 +131,7 @@ impl CheckpointFileWriter {
         if self.gathered_bytes > 0 {
             self.put_part().await?;
         }
+        self.count_s3_request();
         let key = self.store.key(&self.path);
         // Check first: in a local folder, `object_store` would rename the upload over an existing file.
         let is_taken = self.store.is_local() && self.store.store.head(&key).await.is_ok();

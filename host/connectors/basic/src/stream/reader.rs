@@ -74,7 +74,7 @@ async fn ends(leader: LeaderLink, streams: Vec<StreamId>) -> BTreeMap<StreamId, 
 
 impl StreamReader {
     pub fn new(name: StreamName, skips: bool, context: SourceContext) -> Self {
-        let (is_json, arrived, fetch, buffered, polled, skipped, counted, lag) = Default::default();
+        let (is_json, arrived, fetch, buffered, polled, skipped, counted) = Default::default();
         Self {
             name,
             context,
@@ -88,7 +88,7 @@ impl StreamReader {
             polled,
             skipped,
             counted,
-            lag,
+            lag: Arc::new(Lag::with_arrivals()),
             ends: None,
         }
     }
@@ -97,11 +97,23 @@ impl StreamReader {
         let (mut sender, answer) = oneshot::channel();
         let (leader, arrived) = (self.context.policy.leader.clone(), self.arrived.clone());
         let call = LeaderCall::Read { stream: stream.clone(), from };
+        let lag = Arc::clone(&self.lag);
         tokio::spawn(async move {
-            tokio::select! {
-                answer = leader.call(call) => drop(sender.send(answer)),
-                () = sender.closed() => {}
-            }
+            let answer = loop {
+                let answer = tokio::select! {
+                    answer = leader.call(call.clone()) => answer,
+                    () = sender.closed() => return,
+                };
+
+                // An answer without records is no reason to wake the task.
+                if !matches!(&answer, Ok(LeaderAnswer::Records(records)) if records.is_empty()) {
+                    break answer;
+                }
+            };
+            lag.note_arrival();
+
+            // The reader may be gone.
+            let _ = sender.send(answer);
             arrived.notify_one();
         });
         self.fetch = Some(Fetch { from, answer });

@@ -4,7 +4,7 @@
 //! with changes moves to instants of its own, so that jobs with a common input do not all write at once.
 //!
 //! Invariants:
-//! - Two checkpoints are never scheduled more than one interval apart.
+//! - Two checkpoints are scheduled at most one interval apart, or [`idle_interval_ms`] if the job may slow down.
 //! - A job takes no more early checkpoints than it has had intervals without a write, apart from those that it gets with
 //!   its first output, and those for which the leader has given it a turn.
 //! - An early checkpoint never follows the previous one sooner than the cluster's shortest interval allows.
@@ -20,9 +20,24 @@ const GRIDS_MS: [u64; 5] = [1_000, 500, 200, 100, 50];
 /// Maximum number of early checkpoints that a job can save up.
 const EARLY_CHECKPOINTS_MAX: u64 = 10;
 
+/// An idle job that may slow down doubles its interval at most this often, and at most to this length.
+const DOUBLINGS_MAX: u32 = 5;
+const IDLE_INTERVAL_MS_MAX: u64 = 30_000;
+
+/// Returns the longest time between two checkpoints of an idle job between streams.
+pub fn idle_interval_ms(interval_ms: u64) -> u64 {
+    doubled(interval_ms, DOUBLINGS_MAX)
+}
+
+fn doubled(interval_ms: u64, times: u32) -> u64 {
+    interval_ms.saturating_mul(1 << times.min(DOUBLINGS_MAX)).min(IDLE_INTERVAL_MS_MAX).max(interval_ms)
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
     unchanged_in_a_row: u32,
+    /// Number of unchanged checkpoints since the job became idle, or since a task last reported any work.
+    idle_checkpoints: u32,
     early_checkpoints: u64,
     /// The time that has been counted towards early checkpoints, or that a written checkpoint has used up.
     earned_until: Timestamp,
@@ -41,6 +56,16 @@ pub(crate) struct Pace {
 impl Pace {
     fn is_idle(&self) -> bool {
         self.unchanged_in_a_row >= UNCHANGED_UNTIL_IDLE
+    }
+
+    /// Returns the current interval of a job that may slow down while it is idle.
+    pub fn slowed_interval_ms(&self, interval_ms: u64) -> u64 {
+        if self.has_output { interval_ms } else { doubled(interval_ms, self.idle_checkpoints) }
+    }
+
+    /// Notes that a task has processed records or timers, which may have changed its state without any output.
+    pub fn note_work(&mut self) {
+        self.idle_checkpoints = 0;
     }
 
     /// Returns when the next periodic checkpoint is due.
@@ -108,12 +133,16 @@ impl Pace {
 
     pub fn written(&mut self, triggered_at: Timestamp) {
         self.unchanged_in_a_row = 0;
+        self.idle_checkpoints = 0;
         self.earned_until = triggered_at;
     }
 
     /// Notes a checkpoint that was not written.
     pub fn unchanged(&mut self) {
         self.unchanged_in_a_row = self.unchanged_in_a_row.saturating_add(1);
+        if self.is_idle() {
+            self.idle_checkpoints = self.idle_checkpoints.saturating_add(1);
+        }
     }
 
     /// Saves up an early checkpoint for each whole interval since the last write, unless the job is busy.

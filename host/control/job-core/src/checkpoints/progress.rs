@@ -14,6 +14,9 @@ pub(crate) const STILL_WORKING: &str =
 impl Coordinator {
     /// Restarts the timeout of whatever waits for a task, if two of its reports show that it is working its way there.
     pub(crate) fn note_progress(&mut self, job: &mut Job, task: Task, earlier: &TaskStats, later: &TaskStats) {
+        if later.work_done > earlier.work_done {
+            self.pace.note_work();
+        }
         if !is_working_off_input(earlier, later) {
             return;
         }

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use millrace_graph::Partitioning;
 use millrace_protocol::TaskOrder;
-use millrace_types::{Alignment, AttemptId, Barrier, CheckpointId, ExecutionState, SnapshotKind, Timestamp};
+use millrace_types::{
+    Alignment, AttemptId, Barrier, CheckpointId, ExecutionState, ProtocolVersion, SnapshotKind, Timestamp,
+};
 
 use super::coordinator::{Coordinator, Pending, Request, Stage};
 use super::view::{CheckpointStatus, CheckpointView};
@@ -57,7 +59,15 @@ impl Coordinator {
         let paused = self.ended_at.map(|ended| ended.plus_ms(job.spec.checkpoints.min_pause_ms));
         // The pause also holds back an early checkpoint that is the first after a start.
         let shortest_ms = job.spec.checkpoints.interval_ms_min.max(job.spec.checkpoints.min_pause_ms);
+        let interval_ms = if self.may_slow_down(job) { self.pace.slowed_interval_ms(interval_ms) } else { interval_ms };
         Some(self.pace.due(job.spec.job, self.triggered_at, interval_ms, shortest_ms)).max(paused)
+    }
+
+    /// Sinks of earlier releases do not report their output, and a held savepoint waits for the next checkpoint.
+    fn may_slow_down(&self, job: &Job) -> bool {
+        job.spec.options.is_between_streams
+            && self.version >= ProtocolVersion::PENDING_OUTPUT
+            && self.pending.is_empty()
     }
 
     /// Returns whether all tasks run or have finished, and a checkpoint of them is useful.

@@ -95,6 +95,7 @@ impl Cluster {
             cpu_cores: 2,
             memory_bytes: 0,
             allocated: vec![],
+            named_job_slots: 0,
         };
         self.send_to_manager(resources::Input::Registered(registration));
     }

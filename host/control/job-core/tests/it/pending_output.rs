@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use millrace_job_core::{Command, Input, JobSpec};
-use millrace_protocol::{OperatorSnapshot, SubtaskSnapshot};
+use millrace_protocol::{OperatorSnapshot, SubtaskSnapshot, TaskStats};
 use millrace_types::{CheckpointId, ProtocolVersion};
 
 use crate::checkpoints::{ack, checkpointed, snapshot};
@@ -142,5 +142,55 @@ fn early_checkpoints_keep_the_pause_and_the_shortest_interval() {
             harness.deadline();
             assert!((300..400).contains(&harness.now.since_ms(previous)));
         }
+    }
+}
+
+/// Completes periodic checkpoints without changes, and returns the time before each in seconds, rounded up.
+fn idle_gaps<const N: usize>(harness: &mut Harness) -> [u64; N] {
+    [(); N].map(|()| {
+        let before = harness.now;
+        harness.deadline();
+        finish(harness, false);
+        harness.now.since_ms(before).div_ceil(1_000)
+    })
+}
+
+fn job_between_streams() -> Harness {
+    job(|spec| {
+        spec.options.is_between_streams = true;
+        spec.checkpoints.interval_ms = Some(1_000);
+    })
+}
+
+#[test]
+fn an_idle_job_between_streams_slows_down_until_it_has_output() {
+    let mut harness = job_between_streams();
+    assert_eq!(idle_gaps(&mut harness), [1, 1, 1, 1, 2, 4, 8, 16, 30, 30]);
+
+    assert!(write(&mut harness));
+    assert!(finish(&mut harness, true));
+    assert_eq!(idle_gaps(&mut harness), [1, 1, 1, 2]);
+}
+
+#[test]
+fn work_without_output_brings_back_the_usual_interval() {
+    let mut harness = job_between_streams();
+    idle_gaps::<10>(&mut harness);
+    harness.now = harness.now.plus_ms(5_000);
+
+    let attempt = harness.attempt(0, 0);
+    let report = |work_done| Input::StatsUpdated(vec![(attempt, TaskStats { work_done, ..TaskStats::default() })]);
+    assert!(!triggers(&mut harness, report(0)));
+    assert!(triggers(&mut harness, report(1)));
+}
+
+#[test]
+fn other_idle_jobs_and_those_in_a_cluster_with_release_0_6_keep_their_interval() {
+    let with_other_connectors = job(|spec| spec.checkpoints.interval_ms = Some(1_000));
+    let mut beside_old_release = job_between_streams();
+    beside_old_release.core.set_version(ProtocolVersion::HOSTING);
+
+    for mut harness in [with_other_connectors, beside_old_release] {
+        assert_eq!(idle_gaps(&mut harness), [1; 10]);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_graph::NodeKind;
-use millrace_job_core::JobView;
+use millrace_job_core::{JobView, idle_interval_ms};
 use millrace_metadata_core::{Alert, AlertKind, JobRecord, TenantChange, Webhook};
 use millrace_types::{Failure, JobId, JobStatus, ProtocolVersion, Timestamp};
 
@@ -15,6 +15,7 @@ use crate::alerts::webhook;
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
+use crate::job::stream_names::is_between_streams;
 use crate::monitoring::stats::StatsStore;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
@@ -157,7 +158,9 @@ impl TenantAlerts {
         // A new leader does not know the checkpoints of the one before.
         let began = view.timestamps.get(&JobStatus::Created).or(view.timestamps.get(&JobStatus::Running));
         let since = completed.max(began.copied())?.max(self.service.began_at);
-        let limit_ms = interval_ms.saturating_mul(INTERVALS_MISSED).max(self.service.options.checkpoint_alert_delay_ms);
+        let idle_ms = if is_between_streams(&view.graph) { idle_interval_ms(interval_ms) - interval_ms } else { 0 };
+        let missed_ms = interval_ms.saturating_mul(INTERVALS_MISSED).saturating_add(idle_ms);
+        let limit_ms = missed_ms.max(self.service.options.checkpoint_alert_delay_ms);
         Some(now.since_ms(since)).filter(|ms| *ms > limit_ms)
     }
 
@@ -183,8 +186,8 @@ impl TenantAlerts {
             }
             return self.raise(cause(AlertKind::JobFailed, message, at)).await;
         }
-        let Some(entry) = self.service.registry.of_tenant(&self.tenant, submission.id) else { return };
-        let view = entry.view.borrow().clone();
+        let Some(view) = self.service.registry.view(&self.tenant, submission.id) else { return };
+        let view = view.borrow().clone();
         let last = view.exceptions.entries.iter().find(|entry| !entry.failure.is_end_on_request());
         let last = last.filter(|last| now.since_ms(last.at) < RESTARTS_WITHIN_MS);
         let why = || last.map_or_else(String::new, |last| format!("; its last failure: {}", last.failure));

@@ -1,7 +1,6 @@
 //! The shell around the autoscaler of each job: it passes metrics and quotas in, and requires the parallelism that
 //! comes out, as a user would.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use millrace_job_core::{Autoscaler, AutoscalerOptions, JobView, Observation, ScalingDecision, ScalingQuota};
@@ -21,19 +20,22 @@ const NEW_JOBS_INTERVAL: Duration = Duration::from_millis(500);
 impl Dispatcher {
     /// Runs an autoscaler beside the JobMaster of each job that enables it, until the tenure ends.
     pub(crate) async fn autoscale_jobs(self) {
-        let mut known = BTreeSet::new();
+        // Sorted, because the registry lists jobs in the order of their ids.
+        let mut known = Vec::new();
         loop {
             let earlier = std::mem::take(&mut known);
-            for (job, entry) in self.services.registry.running() {
+            let new_jobs = self.services.registry.running(|job, entry| {
                 // A job's id may be used again.
                 let run = (job, entry.view.borrow().started_at());
+                known.push(run);
+                earlier.binary_search(&run).is_err()
+            });
+
+            for (job, entry) in new_jobs {
                 let tenant = self.as_tenant(entry.tenant.clone());
-                if !earlier.contains(&run)
-                    && let Some(options) = tenant.job(job).ok().and_then(|job| tenant.autoscaler_options(&job))
-                {
+                if let Some(options) = tenant.job(job).ok().and_then(|job| tenant.autoscaler_options(&job)) {
                     tokio::spawn(tenant.autoscale(job, entry, Autoscaler::new(options)));
                 }
-                known.insert(run);
             }
             sleep(NEW_JOBS_INTERVAL).await;
         }

@@ -27,7 +27,7 @@ impl Dispatcher {
         if group.members.iter().any(|member| member.id != group.member && member.role == MemberRole::Voter) {
             return;
         }
-        let jobs: Vec<_> = self.services.registry.running().into_iter().filter(|(_, job)| job.repeats_output).collect();
+        let jobs = self.services.registry.running(|_, job| job.repeats_output);
         let paused = async {
             for (_, job) in &jobs {
                 job.master.apply(Input::Pause).await;

@@ -48,7 +48,7 @@ pub(super) async fn maintain(services: Arc<Services>) {
         for tenant in changed {
             queue.add(&tenant, delay);
         }
-        queue.run_round(|tenant| visit(&services, tenant)).await;
+        queue.run_round(|tenant| records.writes.of(&tenant, None).count(visit(&services, tenant))).await;
     }
 }
 

@@ -15,6 +15,7 @@ use millrace_types::{Failure, SnapshotKind, TenantId};
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
+use crate::job::stream_names::is_between_streams;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::tenancy::folders;
@@ -68,6 +69,7 @@ pub(crate) fn job_spec(
     let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows);
     let has_at_least_once_sink = has_sink(&graph, |sink| sink.delivery == Delivery::AtLeastOnce);
     let commits_cheaply = is_periodic && !has_sink(&graph, has_costly_commits);
+    let is_between_streams = is_between_streams(&graph);
     Ok(JobSpec {
         job: submission.id,
         tenant: tenant.clone(),
@@ -98,7 +100,14 @@ pub(crate) fn job_spec(
         lost,
         start_from,
         recorded_checkpoint: record.highest_checkpoint.max(begun_at),
-        options: JobOptions { repeats_output, journals_rows, commits_cheaply, has_progressed, ..job_options },
+        options: JobOptions {
+            repeats_output,
+            journals_rows,
+            commits_cheaply,
+            is_between_streams,
+            has_progressed,
+            ..job_options
+        },
     })
 }
 

@@ -103,11 +103,16 @@ impl JobRegistry {
         self.lock().changes.values().flatten().filter(|(owner, _)| owner == tenant).map(|(_, jobs)| *jobs).collect()
     }
 
-    /// Returns the jobs that have not ended.
-    pub(crate) fn running(&self) -> Vec<(JobId, JobEntry)> {
+    /// Returns those of the jobs that have not ended for which `is_wanted` holds. It must not use the registry.
+    pub(crate) fn running(&self, mut is_wanted: impl FnMut(JobId, &JobEntry) -> bool) -> Vec<(JobId, JobEntry)> {
         let jobs = self.lock();
         let running = jobs.by_id.iter().filter(|(_, entry)| !entry.view.borrow().status.is_terminal());
-        running.map(|(job, entry)| (*job, entry.clone())).collect()
+        running.filter(|(job, entry)| is_wanted(**job, entry)).map(|(job, entry)| (*job, entry.clone())).collect()
+    }
+
+    /// Returns a job's view without a copy of the rest of its entry, for loops that visit every job.
+    pub(crate) fn view(&self, tenant: &TenantId, job: JobId) -> Option<watch::Receiver<JobView>> {
+        self.lock().by_id.get(&job).filter(|entry| entry.tenant == *tenant).map(|entry| entry.view.clone())
     }
 
     /// Returns the current views of all jobs.

@@ -144,11 +144,12 @@ impl JobMaster {
         let store = self.checkpoints.clone();
         let spec = self.spec.clone();
         let inbox = self.inbox.clone();
+        let counter = self.records.writes.of(&spec.tenant, Some(spec.job));
         tokio::spawn(async move {
             let CompletedCheckpoint { id, kind, completed_at, .. } = *checkpoint;
             let description =
                 Description { tenant: spec.tenant.clone(), job: spec.job, checkpoint: (*checkpoint).clone() };
-            let written = write(&store.options.storage, &spec, &description).await;
+            let written = counter.count(write(&store.options.storage, &spec, &description)).await;
             let location = written.as_ref().ok().map(|written| written.folder.clone());
             let outcome = match written {
                 Ok(written) => MasterInput::Described(Described { id, kind, completed_at, written }),

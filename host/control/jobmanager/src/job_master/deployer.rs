@@ -9,6 +9,7 @@ use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{AttemptId, CrashPoint, CrashPoints, Failure, FailureKind, JobStatus, LeaderEpoch, TaskManagerId};
 
 use super::inbox::MasterInput;
+use crate::job::stream_names::is_stream;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 
@@ -80,7 +81,11 @@ impl Deployer {
 
 /// Tells the sinks of a task which jobs run, so that they can tell abandoned output from that of a living job.
 fn fill_jobs(task: &mut TaskDeployment, state: &MetadataState) {
-    if !task.vertex.nodes.iter().any(|(_, node)| matches!(node.kind, NodeKind::NativeSink(_))) {
+    let sinks = task.vertex.nodes.iter().filter_map(|(_, node)| match &node.kind {
+        NodeKind::NativeSink(sink) => Some(sink),
+        _ => None,
+    });
+    if sinks.clone().next().is_none() {
         return;
     }
     if let Some(record) = state.job(&task.tenant, task.attempt.job) {
@@ -91,9 +96,13 @@ fn fill_jobs(task: &mut TaskDeployment, state: &MetadataState) {
     if task.restore.is_none() {
         return;
     }
-    for (_, record) in state.unfinished_jobs() {
-        if record.submission.id != task.attempt.job && record.status != JobStatus::Cancelling {
-            task.other_jobs.push(record.submission.id);
-        }
-    }
+
+    // Only its own tenant's jobs write to a stream. Naming all jobs would make a restart of thousands quadratic.
+    let records: Vec<_> = if sinks.clone().all(is_stream) {
+        state.jobs(&task.tenant).filter(|record| !record.status.is_terminal()).collect()
+    } else {
+        state.unfinished_jobs().map(|(_, record)| record).collect()
+    };
+    let running = records.into_iter().filter(|record| record.status != JobStatus::Cancelling);
+    task.other_jobs = running.map(|record| record.submission.id).filter(|job| *job != task.attempt.job).collect();
 }

@@ -22,6 +22,7 @@ use super::turns::{JobTurns, Turns};
 use super::undecided::Undecided;
 use crate::checkpoints::source_starts::SourceStarts;
 use crate::job::interface::Interface;
+use crate::job::named_job_slots::uses_named_job_slots;
 use crate::job::operations::Operations;
 use crate::job::registry::{JobEntry, JobRegistry};
 use crate::job::results::{Results, collects};
@@ -115,8 +116,10 @@ impl Launcher {
     fn profile_of(&self, spec: &JobSpec) -> JobProfile {
         let state = self.records.state();
         let Some(record) = state.job(&spec.tenant, spec.job) else { return JobProfile::default() };
+        let is_table = matches!(Interface::of(&record.submission), Interface::MaterializedTable(_));
         JobProfile {
-            is_table: matches!(Interface::of(&record.submission), Interface::MaterializedTable(_)),
+            is_table,
+            uses_named_job_slots: is_table || uses_named_job_slots(&self.checkpoints.options, &record.submission),
             has_run: !record.checkpoints.is_empty(),
             submitted_at: record.submission.submitted_at,
         }

@@ -49,6 +49,7 @@ use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 use crate::services::Services;
+use crate::storage_writes::StorageWrites;
 use crate::streams::Streams;
 use crate::tables::catalogs::Catalogs;
 use crate::tables::readers::Readers;
@@ -191,7 +192,8 @@ async fn services(
     runtime: tokio::runtime::Handle,
 ) -> Result<Arc<Services>, DispatcherError> {
     let Member { options, metadata, blobs, sandbox, control_server, .. } = member;
-    let (epoch, ledger) = ledger::beginning::begin_epoch(options, metadata, blobs, &member.outdated).await?;
+    let writes = StorageWrites::default();
+    let (epoch, ledger) = ledger::beginning::begin_epoch(options, metadata, blobs, &member.outdated, &writes).await?;
     let gateways = Gateways::new(lease);
     let registry = JobRegistry::default();
     let resources = ResourceManager::spawn(options.resources, epoch, gateways.clone(), registry.clone());
@@ -201,7 +203,7 @@ async fn services(
     if let Some(supervisor) = options.supervisor.clone() {
         tokio::spawn(supervisor.run(metadata.clone()));
     }
-    let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger);
+    let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger, writes);
     token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {

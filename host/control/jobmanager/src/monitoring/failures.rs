@@ -82,7 +82,8 @@ fn new_failures(
     seen.retain(|job, _| state.job(tenant, *job).is_some());
     let mut found = Vec::new();
     for job in state.jobs(tenant) {
-        let failures = failures_after(registry, job, seen.get(&job.submission.id).copied().unwrap_or_default());
+        let after = seen.get(&job.submission.id).copied().unwrap_or_default();
+        let failures = failures_after(registry, tenant, job, after);
         if let Some(newest) = failures.iter().map(|failure| failure.at).max() {
             seen.insert(job.submission.id, newest);
         }
@@ -101,10 +102,15 @@ fn new_failures(
 }
 
 /// Omits an end on request, which would hide the failure that the user is repairing.
-fn failures_after(registry: &JobRegistry, job: &JobRecord, after: Timestamp) -> Vec<Arc<FailureRecord>> {
+fn failures_after(
+    registry: &JobRegistry,
+    tenant: &TenantId,
+    job: &JobRecord,
+    after: Timestamp,
+) -> Vec<Arc<FailureRecord>> {
     let mut failures = Vec::new();
-    if let Some(entry) = registry.get(job.submission.id) {
-        let history = entry.view.borrow().exceptions.clone();
+    if let Some(view) = registry.view(tenant, job.submission.id) {
+        let history = view.borrow().exceptions.clone();
         for exception in history.entries.iter().filter(|exception| exception.at > after) {
             if !exception.failure.is_end_on_request() {
                 failures.push(describe(job, &exception.failure, exception.at));

@@ -128,7 +128,7 @@ impl JobLogs {
             let folder = folders::create(&self.options.storage, &self.folder(tenant)).await?;
             store::append(&folder, &logs).await
         };
-        match stored.await {
+        match self.records.writes.of(tenant, None).count(stored).await {
             Ok(()) => self.forget_stored(tenant, &logs),
             Err(error) => tracing::warn!(%tenant, %error, "the logs of jobs could not be stored"),
         }

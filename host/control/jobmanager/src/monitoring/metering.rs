@@ -134,9 +134,20 @@ impl Meters {
         }));
     }
 
+    fn add_storage_writes(&self) {
+        for ((tenant, job), storage_writes) in self.records.writes.take() {
+            let used = Usage { storage_writes, ..Usage::default() };
+            match job {
+                Some(job) => self.add([(job, used)]),
+                None => self.add_to_tenant(&tenant, used),
+            }
+        }
+    }
+
     /// Writes the usage that is not written yet.
     pub(crate) async fn write(&self) {
         let _writing = self.writing.lock().await;
+        self.add_storage_writes();
         let unwritten = std::mem::take(&mut *self.lock());
         let state = self.records.state();
         let with_owner = |(job, used): (JobId, Usage)| {
@@ -154,6 +165,7 @@ impl Meters {
     /// Writes the remaining usage of a tenant that is about to be removed.
     pub(crate) async fn write_tenant(&self, tenant: &TenantId) {
         let _writing = self.writing.lock().await;
+        self.add_storage_writes();
         let mut rows = Vec::new();
         for record in self.records.state().jobs(tenant) {
             let job = record.submission.id;

@@ -14,7 +14,7 @@ use futures::stream::FuturesUnordered;
 use millrace_graph::NodeKind;
 use millrace_job_core::JobView;
 use millrace_protocol::{Answer, Question, TableState, TableStatus, TaskDetail};
-use millrace_types::{AttemptId, TaskManagerId, Timestamp};
+use millrace_types::{AttemptId, JobId, TaskManagerId, Timestamp, VertexId};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -51,6 +51,13 @@ impl ClusterStats {
     /// Returns the metrics of a running task.
     pub fn task(&self, attempt: AttemptId) -> Option<&TaskDetail> {
         self.tasks.get(&attempt).map(Arc::as_ref)
+    }
+
+    /// Returns whether a job has closed all of its Wasm instances because it is idle.
+    pub fn is_resting(&self, job: JobId) -> bool {
+        let first = AttemptId { job, vertex: VertexId::from_bytes([0; 16]), subtask: 0, attempt: 0 };
+        let tasks = || self.tasks.range(first..).take_while(|(attempt, _)| attempt.job == job).map(|(_, task)| task);
+        tasks().any(|task| task.is_resting()) && !tasks().any(|task| task.has_instance())
     }
 
     /// Returns the tables that a job replicates, each with the greatest state that an operator reports.

@@ -12,6 +12,7 @@ use super::change_markers;
 use super::store::DeclarationStore;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::job::named_job_slots::uses_named_job_slots;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::resources::resource_manager::ResourceManager;
@@ -21,6 +22,7 @@ const RENEWAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keeps the slots of a declaration's job, if its change replaces that job.
 pub(super) async fn keep(
+    options: &JobManagerOptions,
     records: &Records,
     resources: &ResourceManager,
     tenant: &TenantId,
@@ -39,7 +41,10 @@ pub(super) async fn keep(
         count = postcard::from_bytes(&record.submission.job_graph).map_or(0, |graph| required_slots(&graph));
     }
 
-    let slots = KeptSlots { tenant: tenant.clone(), jobs: jobs.into(), count, is_table: name.kind() == Kind::Table };
+    let replaced = records.state().job(tenant, run.job).cloned();
+    let uses_named_job_slots =
+        name.kind() == Kind::Table || replaced.is_some_and(|record| uses_named_job_slots(options, &record.submission));
+    let slots = KeptSlots { tenant: tenant.clone(), jobs: jobs.into(), count, uses_named_job_slots };
     resources.send(Input::ChangeBegan { change: change.id, slots }).await;
 }
 
@@ -54,7 +59,7 @@ pub(crate) async fn renew(options: &JobManagerOptions, records: &Records, resour
         let markers = change_markers::list(options).await?;
         let each = markers.iter().map(async |marker| {
             let (_, declaration) = DeclarationStore::of(options, &marker.tenant).read(&marker.name).await?;
-            keep(records, resources, &marker.tenant, &marker.name, &declaration).await;
+            keep(options, records, resources, &marker.tenant, &marker.name, &declaration).await;
             Ok(())
         });
         join_all(each).await.into_iter().collect::<Result<(), DispatcherError>>()

@@ -102,7 +102,15 @@ impl TenantNamedJobs {
                         return Ok(());
                     }
                     let service = &self.service;
-                    kept_slots::keep(&service.records, &service.resources, &self.tenant, name, &declaration).await;
+                    kept_slots::keep(
+                        &service.options,
+                        &service.records,
+                        &service.resources,
+                        &self.tenant,
+                        name,
+                        &declaration,
+                    )
+                    .await;
                 }
                 Some(_) => self.advance(name, revision, declaration).await?,
             }

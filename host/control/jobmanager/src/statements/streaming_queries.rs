@@ -74,12 +74,13 @@ impl Statements {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
             let state = self.records.state();
-            for (job, entry) in self.registry.running() {
+            let unread = self.registry.running(|job, entry| {
                 let record = state.job(&entry.tenant, job).filter(|record| record.status != JobStatus::Cancelling);
                 let timeout = record.and_then(|record| idle_timeout(&record.submission.args));
-                if timeout.is_none_or(|timeout| entry.results.unread_for() <= timeout) {
-                    continue;
-                }
+                timeout.is_some_and(|timeout| entry.results.unread_for() > timeout)
+            });
+
+            for (job, entry) in unread {
                 match self.dispatcher.as_tenant(entry.tenant).cancel(job).await {
                     Ok(()) => tracing::info!(%job, "a query that nobody reads was cancelled"),
                     Err(error) => tracing::warn!(%job, %error, "a query that nobody reads could not be cancelled"),

@@ -164,8 +164,9 @@ impl Calls {
 #[async_trait]
 impl Leader for Calls {
     async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
+        let counter = self.records.writes.of(&request.tenant, request.task.map(|(job, _)| job));
         // Like all work of a leader, the call ends with the tenure.
-        let answer = self.runtime.spawn(self.clone().answer(request)).await;
+        let answer = self.runtime.spawn(counter.count(self.clone().answer(request))).await;
         let refused = |kind, text: String| CallError::Refused(Box::new(Failure::new(kind, text)));
         answer.map_err(|_| CallError::Unavailable("it is no longer the leader".to_owned()))?.map_err(
             |error| match error {

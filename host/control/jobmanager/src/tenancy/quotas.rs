@@ -114,10 +114,10 @@ impl TenantQuotas {
     /// Counts the cluster's slots that a materialized table could get, also on TaskManagers that a driver may still start.
     pub(crate) fn slots_free_for_tables(&self) -> u64 {
         let task_managers = self.service.resources.task_managers();
-        let slots = task_managers.iter().filter(|known| !known.is_draining).flat_map(|known| &known.slots);
-        let registered = slots.clone().count() as u64;
+        let staying = task_managers.iter().filter(|known| !known.is_draining);
+        let registered: u64 = staying.clone().map(|known| u64::from(known.general_slots + known.named_job_slots)).sum();
         let startable = self.service.options.resources.workers.map_or(0, |workers| u64::from(workers.slots_max));
-        registered.max(startable) - slots.flatten().count() as u64
+        registered.max(startable) - staying.flat_map(|known| &known.slots).flatten().count() as u64
     }
 
     /// Returns how many TaskManagers a new job could use. That is open while there are none, or if a driver starts them.

@@ -11,12 +11,16 @@ impl MetadataState {
     /// Adds usage. Usage of a removed job still counts towards the totals.
     pub(super) fn record_usage(&mut self, at: Timestamp, used: Vec<(TenantId, Option<JobId>, Usage)>) -> Applied {
         let has_older_members = self.version < ProtocolVersion::HOSTING;
+        let knows_writes = self.version >= ProtocolVersion::STORAGE_WRITES;
         for (tenant, job, mut used) in used {
             let job = job.and_then(|job| self.job(&tenant, job)).cloned();
             let Ok(record) = self.record_mut(tenant) else { continue };
             let usage = Arc::make_mut(&mut record.usage);
 
-            // All members must reach the same state, and older ones know neither days nor this amount.
+            // All members must reach the same state, and older ones know neither days nor these amounts.
+            if !knows_writes {
+                used.storage_writes = 0;
+            }
             if has_older_members {
                 used.compile_processor_us = 0;
             } else {

@@ -34,6 +34,7 @@ pub fn registration(name: &str, slots: u32) -> TaskManagerRegistration {
         cpu_cores: 2,
         memory_bytes: 1 << 30,
         allocated: vec![],
+        named_job_slots: 0,
     }
 }
 

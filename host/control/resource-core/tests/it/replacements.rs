@@ -58,7 +58,7 @@ impl Cluster {
 
     fn begin_change(&mut self, count: u32) {
         let jobs = [OLD, NEW, ROLLBACK].map(job).into();
-        let slots = KeptSlots { tenant: TenantId::default_tenant(), jobs, count, is_table: false };
+        let slots = KeptSlots { tenant: TenantId::default_tenant(), jobs, count, uses_named_job_slots: false };
         self.step(Input::ChangeBegan { change: job(NEW), slots });
     }
 

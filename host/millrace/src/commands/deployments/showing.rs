@@ -49,7 +49,7 @@ pub(super) async fn list(cluster: &ClusterArgs, all_tenants: bool, only_unhealth
     for (name, info) in &rows {
         let version = info.version.map(|number| number.to_string()).unwrap_or_default();
         let job = info.job_id.as_deref().unwrap_or_default();
-        print_row([name, &api_name(&info.status), &version, job, info.owner.as_deref().unwrap_or_default()]);
+        print_row([name, &status_of(info), &version, job, info.owner.as_deref().unwrap_or_default()]);
         print_field("warning", &info.warnings);
     }
     Ok(())
@@ -64,6 +64,10 @@ async fn of_all_tenants(client: &Client) -> Result<Vec<TenantDeployment>> {
         next = page.next;
     }
     Ok(found)
+}
+
+fn status_of(info: &DeploymentInfo) -> String {
+    if info.resting { "resting".to_owned() } else { api_name(&info.status) }
 }
 
 fn print_row([name, status, version, job, owner]: [&str; 5]) {
@@ -81,7 +85,7 @@ pub(super) async fn describe(job: &NamedJob) -> Result<()> {
         return print_json(&json!({ "deployment": info, "versions": versions }));
     }
 
-    println_stdout(&format!("{}: {}", info.name, api_name(&info.status)));
+    println_stdout(&format!("{}: {}", info.name, status_of(&info)));
     print_field("job", info.job_id);
     print_field("state", info.savepoint);
     print_field("failure", info.failure);

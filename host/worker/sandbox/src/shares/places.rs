@@ -6,6 +6,8 @@ use std::sync::atomic::AtomicU64;
 
 use millrace_types::{Quota, TenantId};
 
+use crate::pool;
+
 /// Why a tenant gets no further instance.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InstanceLimit {
@@ -19,6 +21,16 @@ impl InstanceLimit {
     pub(crate) fn is_quota(&self) -> bool {
         matches!(self, Self::Tenant(_))
     }
+}
+
+/// How many instances a process has, and whether a tenant could add one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct InstanceUse {
+    pub of_tenant: usize,
+    pub of_process: usize,
+    pub of_process_max: usize,
+    /// Whether the process has room for another instance of the tenant, whatever that tenant's quota.
+    pub has_room: bool,
 }
 
 /// Maximum credit that an idle tenant accumulates, in nanoseconds: it makes up for time missed between two calls.
@@ -74,13 +86,20 @@ impl Places {
         self.tenants.get(id).map_or(0, |tenant| tenant.memory.load(std::sync::atomic::Ordering::Relaxed))
     }
 
+    pub(super) fn instance_use(&self, id: &TenantId) -> InstanceUse {
+        let of_tenant = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
+        let of_process = self.tenants.values().map(|tenant| tenant.instances).sum();
+        let pool_size = pool::size_for(u32::try_from(self.instances_max).unwrap_or(u32::MAX)) as usize;
+        let limit = if of_tenant < FEW_INSTANCES { pool_size } else { self.instances_max };
+        InstanceUse { of_tenant, of_process, of_process_max: self.instances_max, has_room: of_process < limit }
+    }
+
     /// Adds an instance to a tenant and sets the tenant's weight. Returns the tenant's shared memory counter.
     ///
     /// # Errors
     /// If the tenant may have no more instances.
     pub(super) fn join(&mut self, id: &TenantId, weight: u32, own_max: u32) -> Result<Arc<AtomicU64>, InstanceLimit> {
-        let own = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
-        let all: usize = self.tenants.values().map(|tenant| tenant.instances).sum();
+        let InstanceUse { of_tenant: own, of_process: all, .. } = self.instance_use(id);
         if own >= own_max as usize {
             return Err(InstanceLimit::Tenant(own));
         }

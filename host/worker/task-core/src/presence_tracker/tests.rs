@@ -82,6 +82,7 @@ fn tracker() -> PresenceTracker {
         cpu_cores: 2,
         memory_bytes: 1,
         allocated: vec![],
+        named_job_slots: 0,
     }));
     for number in 1..=2 {
         let slots = vec![(slot(u32::from(number)), allocation(number))];

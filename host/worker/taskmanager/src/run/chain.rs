@@ -472,6 +472,9 @@ impl Chain {
                 let next = guest.host().state.lock().next_processing_time().map(|(_, at)| at);
                 timer = [timer, next].into_iter().flatten().min();
             }
+            if let Segment::Guest(guest) = segment {
+                deadline = [deadline, guest.rest_deadline()].into_iter().flatten().min();
+            }
             if let Some(outlet) = segment.outlet() {
                 deadline = [deadline, outlet.next_deadline()].into_iter().flatten().min();
             }
@@ -481,7 +484,7 @@ impl Chain {
         [deadline, timer, asked, self.generators.next_deadline()].into_iter().flatten().min()
     }
 
-    /// Sends rows that have waited long enough, and fires due processing-time timers.
+    /// Sends rows that have waited long enough, fires due processing-time timers, and lets idle guests rest.
     pub(crate) async fn on_time(&mut self) -> Result<(), TaskError> {
         let now = Instant::now();
         for segment in &mut self.segments {
@@ -501,11 +504,24 @@ impl Chain {
         if self.has_room() && !self.holds_watermarks() {
             self.ask_for_watermarks(now).await?;
         }
+        self.rest_idle_guests(now).await?;
         self.note_watermarks(false)?;
         for input in self.generators.on_time(now) {
             self.progress.apply(input).map_err(Failure::from)?;
         }
         self.advance().await
+    }
+
+    async fn rest_idle_guests(&mut self, now: Instant) -> Result<(), TaskError> {
+        for at in 0..self.segments.len() {
+            if let Segment::Guest(guest) = &mut self.segments[at]
+                && guest.rest_deadline().is_some_and(|deadline| deadline <= now)
+            {
+                Box::pin(guest.rest()).await?;
+                self.settle().await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns an operator with a due processing-time timer.

@@ -136,7 +136,7 @@ impl Generators {
     }
 
     /// Marks the operators as idle if they have no splits. A new split reactivates them.
-    pub(crate) fn rest(&mut self) -> Vec<Input> {
+    pub(crate) fn mark_idle(&mut self) -> Vec<Input> {
         self.each(SplitWatermarks::rest)
     }
 

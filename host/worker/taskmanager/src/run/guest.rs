@@ -10,6 +10,7 @@ mod examples;
 mod handover;
 mod legacy;
 mod program_start;
+mod resting;
 mod retrying;
 mod tentative;
 mod verdict;
@@ -37,10 +38,11 @@ use millrace_state::TimerKey;
 use millrace_storage::state_writer;
 use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
-use rand::RngExt;
 use rand::rngs::StdRng;
+use resting::Body;
 use tokio::time::Instant;
 
+use crate::instance_room::{InstanceRoom, OpenInstance};
 use crate::run::failed_records::Reporter;
 use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
@@ -49,12 +51,10 @@ use crate::run::state::Effort;
 use crate::run::state_check::StoredSegment;
 use crate::run::stored_watermarks::RestoredWatermarks;
 
-/// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
-const DISCARD_ONE_IN: u32 = 3;
-
 /// The settings for opening each instance of a segment.
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
+    pub room: Arc<InstanceRoom>,
     pub component: CompiledComponent,
     /// Identifies this code in the snapshots that it writes.
     pub state_writer: String,
@@ -155,7 +155,10 @@ impl Position<'_> {
 pub(crate) struct GuestSegment {
     plan: GuestPlan,
     /// `None` only while the instance is being replaced.
-    instance: Option<OperatorInstance<SegmentHost>>,
+    body: Option<Body>,
+    /// Set while the instance is open and may be asked to rest.
+    may_rest: Option<Arc<OpenInstance>>,
+    has_rested: bool,
     /// The operators of the instance: all, except during a careful call. Empty once that has undone a call.
     opened: Vec<NodeId>,
     /// The operators on which the search last tried a single record. Its experiments run the same ones.
@@ -203,11 +206,13 @@ impl GuestSegment {
             is_replaying: false,
             kept_watermarks: BTreeMap::new(),
             has_warned_of_future: false,
-            instance: None,
+            body: None,
+            may_rest: None,
+            has_rested: false,
             cpu_counted: Duration::ZERO,
             shared,
         };
-        segment.instantiate(Box::new(host)).await?;
+        segment.open_in_turn(Box::new(host), None).await?;
         Box::pin(segment.check_program_starts()).await?;
         Box::pin(segment.find_windows()).await?;
         Ok(segment)
@@ -244,7 +249,7 @@ impl GuestSegment {
     /// Returns the row at which a failed call has stopped since it cannot decode it, and the reason.
     pub(crate) fn stopped_at(&mut self, failure: &Failure) -> Option<(u32, String)> {
         let is_legacy = !self.plan.component.explains_failures();
-        let reported = self.instance.as_mut().and_then(|instance| instance.host_mut().rejected.stopped_at.take());
+        let reported = if self.body.is_some() { self.host().rejected.stopped_at.take() } else { None };
         reported.or_else(|| legacy::stopped_at(failure).filter(|_| is_legacy))
     }
 
@@ -269,7 +274,7 @@ impl GuestSegment {
         let opening = self.plan.sandbox.open(&self.plan.component, spec, host);
         let instance = Box::pin(opening).await.map_err(|error| self.failed(error))?;
         let states = instance.states().to_vec();
-        self.instance = Some(instance);
+        self.body = Some(Body::Open(Box::new(instance)));
         self.cpu_counted = Duration::ZERO;
         self.unflushed_items = 0;
         let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -288,22 +293,25 @@ impl GuestSegment {
 
     /// Returns the host side of the segment, which outlives its instances.
     pub(crate) fn host(&mut self) -> &mut SegmentHost {
-        self.instance().host_mut()
+        match &mut self.body {
+            Some(Body::Open(instance)) => instance.host_mut(),
+            Some(Body::Resting { host, .. }) => host,
+            None => unreachable!("a task ends if no instance takes another's place"),
+        }
     }
 
     fn instance(&mut self) -> &mut OperatorInstance<SegmentHost> {
-        let Some(instance) = &mut self.instance else {
-            unreachable!("a task ends if no instance takes another's place")
-        };
+        let Some(Body::Open(instance)) = &mut self.body else { unreachable!("a segment is woken before it is called") };
         instance
     }
 
-    /// Ends the instance and returns its host side. The caller has to open another instance.
+    /// Ends the instance and returns its host side. The caller has to give the segment another body.
     fn take_host(&mut self) -> Box<SegmentHost> {
-        let Some(instance) = self.instance.take() else {
-            unreachable!("a task ends if no instance takes another's place")
-        };
-        instance.into_host()
+        match self.body.take() {
+            Some(Body::Open(instance)) => instance.into_host(),
+            Some(Body::Resting { host, .. }) => host,
+            None => unreachable!("a task ends if no instance takes another's place"),
+        }
     }
 
     fn failed(&self, error: GuestError) -> TaskError {
@@ -339,7 +347,7 @@ impl GuestSegment {
 
     /// Counts a call for a node. A call for all nodes is attributed to the first.
     fn count(&mut self, node: Option<NodeId>) {
-        let (Some(instance), Some(first)) = (&self.instance, self.first()) else { return };
+        let (Some(Body::Open(instance)), Some(first)) = (&self.body, self.first()) else { return };
         let cpu = instance.cpu_time();
         let more = u64::try_from(cpu.saturating_sub(self.cpu_counted).as_nanos()).unwrap_or(u64::MAX);
         self.cpu_counted = cpu;
@@ -359,6 +367,7 @@ impl GuestSegment {
 
     /// Makes a call in which user code may run, and adjusts the size of later calls.
     async fn call_at(&mut self, node: NodeId, call: Call, position: Position<'_>) -> Result<Outcome, TaskError> {
+        self.wake().await?;
         let began = Instant::now();
         let outcome = if self.careful_since.is_some() {
             Box::pin(self.call_carefully(node, call.clone(), position)).await?
@@ -377,6 +386,7 @@ impl GuestSegment {
         if std::mem::take(&mut self.host().has_ignored_watermark) {
             Box::pin(self.replace_instance()).await?;
         }
+        self.note_use();
         self.discard_at_random().await.map(|()| outcome)
     }
 
@@ -398,15 +408,12 @@ impl GuestSegment {
         }
     }
 
-    async fn discard_at_random(&mut self) -> Result<(), TaskError> {
-        if self.plan.discard.as_mut().is_some_and(|rng| rng.random_ratio(1, DISCARD_ONE_IN)) {
-            Box::pin(self.replace_instance()).await?;
-        }
-        Ok(())
-    }
-
     /// Announces a flush, so that the operators can emit buffered output first.
     pub(crate) async fn pre_barrier(&mut self) -> Result<(), TaskError> {
+        if self.is_resting() {
+            return Ok(());
+        }
+
         let result = self.instance().pre_barrier().await;
         self.count(None);
         result.map_err(|error| {
@@ -420,6 +427,10 @@ impl GuestSegment {
 
     /// Makes the operators hand over all changed state.
     pub(crate) async fn flush(&mut self) -> Result<(), TaskError> {
+        if self.is_resting() {
+            return Ok(());
+        }
+
         let result = self.instance().flush().await;
         self.unflushed_items = 0;
         self.count(None);
@@ -430,13 +441,17 @@ impl GuestSegment {
     async fn replace_instance(&mut self) -> Result<(), TaskError> {
         self.pre_barrier().await?;
         self.flush().await?;
-        let host = self.take_host();
-        self.replace(host).await
+        self.reopen().await
     }
 
     /// Tells a node that its records now come from another split.
     pub(crate) async fn turn(&mut self, node: NodeId, split: SplitId, watermark: EventTime) -> Result<(), TaskError> {
         self.host().outlet.turn(node, split, watermark);
+        // A reader turns from split to split even while they are idle. The next instance is told the last turn.
+        if self.is_resting() {
+            return Ok(());
+        }
+
         let result = self.instance().turn(node, split.0, watermark).await;
         self.count(Some(node));
         result.map_err(|error| self.failed(error))?;
@@ -472,8 +487,8 @@ impl GuestSegment {
         self.plan.component = component;
         let names = self.plan.spec.operators.iter().map(|operator| (operator.node, operator.name.clone())).collect();
         self.host().rename(&names);
-        let host = self.take_host();
-        self.replace(host).await?;
+        self.reopen().await?;
+        self.offer_to_rest();
         Box::pin(self.check_program_starts()).await?;
         self.examples = Examples::default();
         self.batching = Batching::default();

@@ -239,6 +239,7 @@ impl InputTask<'_> {
             received = gate.recv(), if takes && !is_finished => received,
             () = chain.answered() => Ok(None),
             () = orders.arrived() => Ok(None),
+            () = self.operators.shared.asked_to_rest.notified() => Ok(None),
             () = sleep_until(deadline) => Ok(None),
         };
         metrics.switch(Activity::Busy);

@@ -28,6 +28,7 @@ use tokio::time::Instant;
 
 use crate::allowance::Allowances;
 use crate::components::{Components, Held};
+use crate::instance_room::InstanceRoom;
 use crate::log::Level;
 use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
@@ -47,6 +48,7 @@ use crate::run::uploads::{Chains, TaskCopies};
 pub(crate) struct TaskEnvironment {
     pub id: TaskManagerId,
     pub sandbox: Sandbox,
+    pub instance_room: Arc<InstanceRoom>,
     pub components: Components,
     pub exchange: Exchange,
     /// Connections to other TaskManagers; `None` if this TaskManager has no data plane.

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use millrace_connector_api::{ConnectorError, UsedSecrets};
 use millrace_network::{ChannelClosed, ExchangeError, GateError};
+use millrace_storage::WriteCounter;
 use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, Quota, SteadyClock, Timestamp};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::allowance::Allowance;
 use crate::log::{Level, TaskLog};
@@ -86,6 +87,8 @@ pub(crate) struct TaskShared {
     cause: Mutex<Option<TaskError>>,
     /// Set when user code fails in a call that was not made carefully.
     pub suspects_record: AtomicBool,
+    /// Notified when one of the task's instances should rest.
+    pub asked_to_rest: Arc<Notify>,
     /// Lets a connector fail the task from its own background work.
     pub stopper: Stopper,
     pub failed: StopSignal,
@@ -107,6 +110,7 @@ impl TaskShared {
             pause_logged_at,
             cause,
             suspects_record,
+            asked_to_rest: Arc::default(),
             stopper,
             failed,
         }
@@ -133,6 +137,12 @@ impl TaskShared {
     pub(crate) fn charge_processor(&self, guest_ns: u64, host_ns: u64) {
         self.metrics.add_processor_time(guest_ns, host_ns);
         self.allowance.charge_processor(guest_ns + host_ns);
+    }
+
+    /// Returns the counter for the files of the task's state.
+    pub(crate) fn write_counter(&self) -> WriteCounter {
+        let metrics = Arc::clone(&self.metrics);
+        WriteCounter::new(move || metrics.count_storage_write())
     }
 
     /// Yields to the other tasks on this thread now and then, and pauses while the tenant is beyond its processor time.

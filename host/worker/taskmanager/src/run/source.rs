@@ -101,7 +101,7 @@ enum Status {
     /// Its own splits, and unread ones that it does not have.
     AllSplits,
     /// Nothing: the reader is idle until new splits are found.
-    Resting,
+    Idle,
 }
 
 /// A task that reads a source.
@@ -352,6 +352,7 @@ impl SourceDriver {
         let assignment = tokio::select! {
             assignment = self.assignments.recv() => Some(assignment),
             () = participation.orders.arrived() => None,
+            () = participation.shared.asked_to_rest.notified() => None,
             () = chain.answered() => None,
             () = arrived(self.arrived.as_ref()) => {
                 let now_ms = self.reader.now_ms();
@@ -388,7 +389,7 @@ impl Reader {
         let status = if self.queue.expects_more() {
             Status::AllSplits
         } else if self.queue.awaits_discovery() {
-            Status::Resting
+            Status::Idle
         } else {
             Status::OwnSplits
         };
@@ -407,9 +408,9 @@ impl Reader {
             chain.drop_splits([EXPECTED_SPLITS]).await?;
         }
 
-        let idle = status == Status::Resting;
+        let idle = status == Status::Idle;
         if idle {
-            chain.rest().await?;
+            chain.mark_source_idle().await?;
         }
         if self.holds.announces_idleness {
             chain.apply(Input::SourceStatus { node: self.node, idle }).await?;

@@ -19,6 +19,7 @@ use super::progress::LedgerProgress;
 use super::writer::Writer;
 use crate::error::DispatcherError;
 use crate::options::JobManagerOptions;
+use crate::storage_writes::StorageWrites;
 
 /// How long a new leader waits for the ledger before it serves clients anyway. Its jobs go on waiting.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
@@ -76,6 +77,7 @@ pub(crate) async fn begin_epoch(
     metadata: &MetadataHandle,
     blobs: &BlobStore,
     outdated: &Arc<Outdated>,
+    writes: &StorageWrites,
 ) -> Result<(LeaderEpoch, LedgerProgress), DispatcherError> {
     let mut epoch = metadata.begin_epoch().await?;
     let own = metadata.in_epoch(epoch);
@@ -94,7 +96,8 @@ pub(crate) async fn begin_epoch(
             if has_failed {
                 reading = read(blobs.clone(), Arc::clone(&state));
             }
-            tokio::spawn(compare_later(reading, state, own, blobs.clone(), progress.clone(), Arc::clone(outdated)));
+            let outdated = Arc::clone(outdated);
+            tokio::spawn(compare_later(reading, state, own, blobs.clone(), progress.clone(), outdated, writes.clone()));
             return Ok((epoch, progress));
         };
         ledger
@@ -139,7 +142,7 @@ pub(crate) async fn begin_epoch(
         tokio::fs::remove_file(marker).await.map_err(failed)?;
     }
     progress.set_compared();
-    tokio::spawn(Writer::new(epoch, blobs.clone(), ledger).run(metadata.clone(), progress.clone()));
+    tokio::spawn(Writer::new(epoch, blobs.clone(), ledger, writes.clone()).run(metadata.clone(), progress.clone()));
     // The last leader may have died between a checkpoint's pointer and the ledger.
     progress.flush().await;
     Ok((epoch, progress))
@@ -175,6 +178,7 @@ async fn compare_later(
     blobs: BlobStore,
     progress: LedgerProgress,
     outdated: Arc<Outdated>,
+    writes: StorageWrites,
 ) {
     let ledger = loop {
         match reading.await {
@@ -187,7 +191,7 @@ async fn compare_later(
     // This leader's own revisions would hide the missing ones.
     if verdict(&at_start, &ledger) == Verdict::Current {
         progress.set_compared();
-        Writer::new(at_start.epoch(), blobs, ledger).run(metadata, progress).await;
+        Writer::new(at_start.epoch(), blobs, ledger, writes).run(metadata, progress).await;
     } else {
         outdated.next_epoch.store(at_start.epoch().0.saturating_add(1), Ordering::Release);
         outdated.raised.notify_one();

@@ -16,6 +16,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::contents::{Contents, FILES_AT_ONCE, Graphs, JobEntry, Newest, TenantEntry};
 use super::names::{Kind, Name};
 use super::progress::LedgerProgress;
+use crate::storage_writes::StorageWrites;
 
 /// Pause after a failed pass.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -23,6 +24,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub(super) struct Writer {
     epoch: LeaderEpoch,
     blobs: BlobStore,
+    writes: StorageWrites,
     /// Whether the ledger says that this epoch has begun.
     has_begun: bool,
     /// The state of the last pass.
@@ -40,7 +42,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(epoch: LeaderEpoch, blobs: BlobStore, contents: Contents) -> Self {
+    pub(super) fn new(epoch: LeaderEpoch, blobs: BlobStore, contents: Contents, writes: StorageWrites) -> Self {
         let Contents { listing, jobs, tenants } = contents;
         let mut job_files = BTreeMap::<JobId, BTreeSet<Name>>::new();
         for name in &listing.names {
@@ -52,6 +54,7 @@ impl Writer {
         Self {
             epoch,
             blobs,
+            writes,
             has_begun: false,
             seen: None,
             changed: BTreeSet::new(),
@@ -122,7 +125,8 @@ impl Writer {
         let mut writes = Vec::new();
         for tenant in &self.changed {
             for record in state.jobs(tenant).filter(|record| self.may_differ(record)) {
-                writes.push(self.write_job(tenant, record));
+                let counter = self.writes.of(tenant, Some(record.submission.id));
+                writes.push(counter.count(self.write_job(tenant, record)));
             }
         }
         let written: Vec<_> = stream::iter(writes).buffer_unordered(FILES_AT_ONCE).collect().await;
@@ -248,7 +252,14 @@ impl Writer {
         tenant: TenantId,
         entry: TenantEntry,
     ) -> Result<(TenantId, Name, TenantEntry), String> {
-        let name = self.put(Kind::Streams(tenant.clone()), &entry).await?;
+        let writing = self.put(Kind::Streams(tenant.clone()), &entry);
+        // Adding a tenant is the cluster's cost. So is the default tenant's entry, which changes with every other tenant.
+        let is_unused = entry.streams.is_empty() && entry.bundles.is_empty();
+        let name = if is_unused || tenant == TenantId::default_tenant() {
+            writing.await?
+        } else {
+            self.writes.of(&tenant, None).count(writing).await?
+        };
         Ok((tenant, name, entry))
     }
 

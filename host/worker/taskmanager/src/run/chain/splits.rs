@@ -158,9 +158,9 @@ impl Chain {
     }
 
     /// Marks the source as idle until new splits are found, so that it does not hold back watermarks.
-    pub(crate) async fn rest(&mut self) -> Result<(), TaskError> {
+    pub(crate) async fn mark_source_idle(&mut self) -> Result<(), TaskError> {
         self.note_watermarks(true)?;
-        self.note(Generators::rest)?;
+        self.note(Generators::mark_idle)?;
         self.advance().await
     }
 

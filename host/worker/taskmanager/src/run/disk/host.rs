@@ -140,7 +140,8 @@ impl DiskHost for TaskDisk {
         let (store, path) =
             self.writer.place(&Folder::Job).map_err(|failure| SegmentError::unwritten(failure.message))?;
         let (chunks, received) = mpsc::channel(CHUNKS_MAX);
-        let uploading = self.waiter.spawn(upload(store.clone(), path, self.writer.inline_bytes_max, received));
+        let uploading = upload(store.clone(), path, self.writer.inline_bytes_max, received);
+        let uploading = self.waiter.spawn(self.waiter.shared.write_counter().count(uploading));
         let cached = (!store.is_local()).then(|| self.add_cached_file());
         let mut uncached = Vec::new();
         let mut block = 0;

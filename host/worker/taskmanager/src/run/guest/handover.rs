@@ -30,6 +30,7 @@ impl GuestSegment {
     pub(crate) async fn fold_waiting_records(&mut self) -> Result<Vec<NodeId>, TaskError> {
         let mut folding = Vec::new();
         for node in self.plan.window_functions.keys().copied().collect::<Vec<_>>() {
+            self.wake().await?;
             let operator = self.plan.operator(node).clone();
             let Some(mut stored) = self.instance().stored_state() else { break };
             if stored.role_of(&operator.uid).await.map_err(|error| self.failed(error))? != Role::FoldingWindow {
@@ -98,6 +99,7 @@ impl GuestSegment {
         }
         let state = self.host().state.clone();
         for node in self.plan.window_functions.keys().copied().collect::<Vec<_>>() {
+            self.wake().await?;
             for (id, of) in self.keyed_states(node) {
                 let (mut parts, name) = (Parts::of(id), self.plan.stored_name(&of));
                 while let Some(part) = parts.next(&state).await?

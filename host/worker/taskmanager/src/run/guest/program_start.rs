@@ -4,7 +4,7 @@
 use millrace_sandbox::{OperatorSpec, ProgramStart};
 use serde::Deserialize;
 
-use super::GuestSegment;
+use super::{GuestPlan, GuestSegment};
 use crate::run::shared::TaskError;
 
 /// The part of `sdk/core/src/programs/step.rs` that says how the program starts.
@@ -31,6 +31,15 @@ fn start_of(operator: &OperatorSpec) -> Option<ProgramStart> {
     let own_arguments = step.options.into_iter().skip_while(|word| word != "--").skip(1);
     let args = std::iter::once(step.name).chain(own_arguments).collect();
     Some(ProgramStart { node: operator.node, args, has_tmp_and_zones: step.has_tmp_and_zones })
+}
+
+impl GuestPlan {
+    pub(super) fn has_resident_program(&self) -> bool {
+        let is_resident =
+            |step: Step| step.options.iter().take_while(|word| *word != "--").any(|word| word == "--resident");
+        let mut steps = self.spec.operators.iter().map(|operator| serde_json::from_str(&operator.code.config));
+        self.is_program() && steps.any(|step| step.is_ok_and(is_resident))
+    }
 }
 
 impl GuestSegment {

@@ -28,11 +28,10 @@ impl GuestSegment {
     /// Makes sure that a usable instance runs just these operators.
     pub(super) async fn run_only(&mut self, nodes: Vec<NodeId>) -> Result<(), TaskError> {
         if self.opened == nodes {
-            return Ok(());
+            return self.wake().await;
         }
         self.opened = nodes;
-        let host = self.take_host();
-        Box::pin(self.replace(host)).await
+        Box::pin(self.reopen()).await
     }
 
     /// Like [`Self::run_only`], and the instance is new: no earlier call has left anything in its memory.

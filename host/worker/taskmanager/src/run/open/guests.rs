@@ -77,6 +77,7 @@ impl Opener<'_> {
         edges.retain(|edge| segment.nodes.contains(&edge.source) && segment.nodes.contains(&edge.target));
         let plan = GuestPlan {
             sandbox: self.environment.sandbox.clone(),
+            room: Arc::clone(&self.environment.instance_room),
             component: compiled.clone(),
             component_name: component.to_owned(),
             spec,

@@ -128,7 +128,8 @@ impl Writer {
     fn blocking<T: Send + 'static>(&self, work: impl FnOnce(Self, &Handle) -> T + Send + 'static) -> JoinHandle<T> {
         let writer = self.clone();
         let runtime = Handle::current();
-        tokio::task::spawn_blocking(move || work(writer, &runtime))
+        let counter = self.waiter.shared.write_counter();
+        tokio::task::spawn_blocking(move || counter.count_blocking(|| work(writer, &runtime)))
     }
 
     /// Runs work that may write all state again. It counts as the tenant's.
