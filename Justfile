@@ -323,6 +323,8 @@ bench-answers *ARGS: build compile
 # Measure what each tenant with a Python file costs a cluster.
 bench-tenants *ARGS: build
     scripts/python tests/bench/tenants.py {{millrace}} {{ARGS}}
+    scripts/python tests/bench/quiet.py {{millrace}} --deployments 2000 -D taskmanager.sandbox.rest-after=10s
+    scripts/python tests/bench/small_appends.py {{millrace}}
 
 # Measure WASI programs as operators beside the same modules in bare Wasmtime.
 bench-programs *ARGS: build (_setup "--programs")
