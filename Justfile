@@ -248,7 +248,7 @@ _lint-python:
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude /jobs/ tests/ordinary-jobs
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{answers,careless,mirror,neighbours,processes,programs,tables,tenants}.py
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{answers,careless,mirror,neighbours,processes,programs,quiet,small_appends,tables,tenants}.py
 
 _lint-go:
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
