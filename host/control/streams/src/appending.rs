@@ -15,7 +15,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::keys::{AnswerStart, KEYS_MAX, KnownKey, SNAPSHOT_INTERVAL};
 use super::object::{self, Head, Summary};
-use super::pack::BLOCK_OBJECTS;
 use super::stream::{Append, Appended, Request, Reserved, Stream, Waiting, Writer, first_absent};
 use crate::error::StreamError;
 
@@ -178,7 +177,6 @@ impl Stream {
             };
             let Some(counter) = waiting.first().map(|first| first.counter.clone()) else { return };
 
-            let blocks_before = self.end().object.div_ceil(BLOCK_OBJECTS);
             let answers = match counter.count(self.write_object(&mut writer, &waiting)).await {
                 Ok(answers) => answers,
                 Err(error) => vec![Err(error); waiting.len()],
@@ -191,9 +189,8 @@ impl Stream {
                 let _ = waiting.answer.send(answer);
             }
 
-            if self.end().object.div_ceil(BLOCK_OBJECTS) > blocks_before {
-                self.merge_in_background();
-            }
+            // Also after a refusal: if an earlier merge has failed, the next one may free enough of the quota.
+            self.merge_in_background();
         }
     }
 

@@ -25,7 +25,7 @@ static MERGES: Semaphore = Semaphore::const_new(3);
 /// Number of objects that one merge reads at the same time.
 const OBJECTS_AT_ONCE: usize = 8;
 
-/// After this many failures in a row, merging waits until the stream's next block begins.
+/// After this many failures in a row, merging waits for the next request to append to the stream.
 const FAILURES_MAX: u32 = 5;
 
 /// The pause after a failure, and while the cluster has processes that cannot read packs.

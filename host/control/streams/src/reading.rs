@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::try_join_all;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::future::{join_all, try_join_all};
 use millrace_protocol::StreamRecords;
 
 use super::pack::{Pack, block_of};
@@ -184,25 +183,29 @@ impl Stream {
         let until = packs.last().map_or(self.end().object.min(first + READ_OBJECTS_MAX), |pack| pack.end().object);
 
         // A few records need only a few objects.
-        let at_once = (wanted.end - wanted.start).clamp(1, OBJECTS_AT_ONCE) as usize;
-        let begin = |number| async move { self.begin_reading(number, packs).await.map(|found| (number, found)) };
-        let mut begun = stream::iter(first..until).map(begin).buffered(at_once);
+        let at_once = (wanted.end - wanted.start).clamp(1, OBJECTS_AT_ONCE);
 
         let mut found = Vec::new();
         let mut bytes = 0;
-        let mut next = wanted.start;
-        while bytes < READ_BYTES
-            && next < wanted.end
-            && let Some((number, start)) = begun.try_next().await?
-        {
-            let records = match start {
-                Found::Records(records) => records,
-                Found::Large(length) => self.read_large(number, length).await?,
-            };
+        'reading: for group_start in (first..until).step_by(at_once as usize) {
+            // All of these end before a large object is loaded. One that was left half done could hold a permit, or the
+            // loading of a pack, that the large object then waits for.
+            let numbers = group_start..until.min(group_start + at_once);
+            let begun = join_all(numbers.clone().map(|number| self.begin_reading(number, packs))).await;
 
-            bytes += records.lines.len() as u64;
-            next = records.next;
-            found.push((number, records));
+            for (number, start) in numbers.zip(begun) {
+                let records = match start? {
+                    Found::Records(records) => records,
+                    Found::Large(length) => self.read_large(number, length).await?,
+                };
+
+                bytes += records.lines.len() as u64;
+                let next = records.next;
+                found.push((number, records));
+                if bytes >= READ_BYTES || next >= wanted.end {
+                    break 'reading;
+                }
+            }
         }
 
         if let Some((number, last)) = found.last() {
