@@ -9,19 +9,23 @@ struct ControlGroups {
     folder: &'static str,
     limit: &'static str,
     usage: &'static str,
-    /// The key in `memory.stat` for the reclaimable file cache.
-    files: &'static str,
+    /// The keys in `memory.stat` for the file cache, which the kernel gives back before the group runs out of memory.
+    files: [&'static str; 2],
 }
 
 const V1: ControlGroups = ControlGroups {
     folder: "sys/fs/cgroup/memory",
     limit: "memory.limit_in_bytes",
     usage: "memory.usage_in_bytes",
-    files: "total_inactive_file",
+    files: ["total_active_file", "total_inactive_file"],
 };
 
-const V2: ControlGroups =
-    ControlGroups { folder: "sys/fs/cgroup", limit: "memory.max", usage: "memory.current", files: "inactive_file" };
+const V2: ControlGroups = ControlGroups {
+    folder: "sys/fs/cgroup",
+    limit: "memory.max",
+    usage: "memory.current",
+    files: ["active_file", "inactive_file"],
+};
 
 /// Returns the total and available memory of the machine whose files are below `root`.
 pub(super) fn memory_below(root: &Path) -> (u64, u64) {
@@ -65,8 +69,12 @@ fn limit_of(group: &Path, version: &ControlGroups) -> Option<(u64, u64)> {
     // `max` means no limit.
     let limit: u64 = read(version.limit)?.trim().parse().ok()?;
     let usage: u64 = read(version.usage).and_then(|text| text.trim().parse().ok()).unwrap_or(0);
-    let files = read("memory.stat").and_then(|text| figure(&text, version.files)).unwrap_or(0);
-    Some((limit, limit.saturating_sub(usage.saturating_sub(files))))
+    let statistics = read("memory.stat").unwrap_or_default();
+    let files: u64 = version.files.iter().filter_map(|key| figure(&statistics, key)).sum();
+
+    // For a full group, 0 would mean that the value is unknown.
+    let free = limit.saturating_sub(usage.saturating_sub(files)).max(1);
+    Some((limit, free))
 }
 
 /// Returns the number in a line such as `MemTotal:       16384256 kB`.
@@ -112,7 +120,10 @@ mod tests {
             ("proc/self/cgroup", "0::/system.slice/millrace.service\n"),
             ("sys/fs/cgroup/system.slice/millrace.service/memory.max", "1073741824\n"),
             ("sys/fs/cgroup/system.slice/millrace.service/memory.current", "629145600\n"),
-            ("sys/fs/cgroup/system.slice/millrace.service/memory.stat", "anon 1\ninactive_file 104857600\n"),
+            (
+                "sys/fs/cgroup/system.slice/millrace.service/memory.stat",
+                "active_file 52428800\ninactive_file 52428800\n",
+            ),
             ("sys/fs/cgroup/system.slice/memory.max", "536870912\n"),
         ];
         check(&files, (512, 512));
