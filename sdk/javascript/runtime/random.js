@@ -24,8 +24,7 @@ export function watchRandomness(test) {
   isOwnCall = test;
 }
 
-/** @param {number} count */
-function secretBytes(count) {
+function warnAboutOwnCallWhileLoading() {
   if (isOwnCall?.(new Error())) {
     isOwnCall = undefined;
     warn(
@@ -33,6 +32,11 @@ function secretBytes(count) {
         "make keys, nonces and IDs inside a function, or pass a key as a secret",
     );
   }
+}
+
+/** @param {number} count */
+function secretBytes(count) {
+  warnAboutOwnCallWhileLoading();
   return randomBytes(count);
 }
 
@@ -55,6 +59,7 @@ function next() {
 }
 
 export function random() {
+  if (isOwnCall) warnAboutOwnCallWhileLoading();
   if (!isSeeded) [a, b, c, counter] = new Int32Array(randomBytes(16).buffer);
   isSeeded = true;
   return ((next() >>> 5) * 2 ** 26 + (next() >>> 6)) / 2 ** 53;

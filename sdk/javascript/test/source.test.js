@@ -247,8 +247,8 @@ test("only the application's own use of randomness while it loads gets a warning
     });
     return infoOf(folder).match(/the same for everybody/g)?.length ?? 0;
   };
-  const codes = ['require("ids"); Math.random()', 'require("ids").next()', "crypto.randomUUID(); crypto.randomUUID()"];
-  assert.deepEqual(codes.map(warningsOf), [0, 1, 1]);
+  const codes = ['require("ids")', "Math.random()", 'require("ids").next()', "crypto.randomUUID(); crypto.randomUUID()"];
+  assert.deepEqual(codes.map(warningsOf), [0, 1, 1, 1]);
 });
 
 test("errors, comparisons and descriptions of the runtime's objects are those of Node.js", (context) => {

@@ -19,7 +19,7 @@ import threading
 import time
 import zipfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import closing, redirect_stderr
+from contextlib import closing, redirect_stderr, redirect_stdout
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -185,6 +185,13 @@ def log_at_two_levels(_url):
     finally:
         sys.__stdout__, sys.__stderr__ = streams
     return written
+
+
+def log_without_a_handler(_url):
+    log = logging.Logger("lambda", logging.INFO)  # noqa: LOG001 - it must not reach the root's handlers
+    with redirect_stdout(io.StringIO()) as printed:
+        log.info("charged")
+    return printed.getvalue().strip()
 
 
 def name_hashes(_url):

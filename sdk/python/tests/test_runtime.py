@@ -98,6 +98,7 @@ def results(url):
         "draw",
         "find_home",
         "log_at_two_levels",
+        "log_without_a_handler",
         "take_tokens_early",
         "use_implicit_loop",
     ]
@@ -127,6 +128,7 @@ def test_the_home_directory_is_writable(results):
 
 def test_only_warnings_are_logged_to_stderr(results):
     assert results["log_at_two_levels"][0] == "['stdout', 'stderr']"
+    assert "charged" in results["log_without_a_handler"][0]
 
 
 def test_only_the_applications_own_early_tokens_cause_a_warning_and_only_one(results):
