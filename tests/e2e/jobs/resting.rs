@@ -56,6 +56,23 @@ export const functions = application((env) => {
 });
 "#;
 
+/// Keeps a megabyte of state for each key.
+const HOARD: &str = r#"import { application, streams } from "millrace";
+
+function keep(key, context) {
+  context.state = "x".repeat(1_000_000);
+  context.emit(key);
+}
+
+export const functions = application((env) => {
+  env
+    .read(streams.text("keys"), { uid: "keys" })
+    .keyBy((key) => key)
+    .process(keep, { uid: "hoard" })
+    .write(streams.text("out"), { uid: "out" });
+});
+"#;
+
 fn source(text: &'static str) -> Form {
     Form::new().part("code", Part::text(text).file_name("app.js")).text("option", QUICK_CHECKPOINTS)
 }
@@ -87,7 +104,6 @@ async fn idle_tasks_rest_and_wake_with_their_state() -> Result<()> {
         a_timer_fires_on_a_resting_task,
         an_open_window_survives_an_upgrade_and_a_savepoint,
         a_program_rests_unless_it_is_resident,
-        jobs_take_turns_within_their_tenants_quota,
     )?;
 
     let user = hosted.tenant("counting").await?;
@@ -154,15 +170,43 @@ async fn a_program_rests_unless_it_is_resident(hosted: &Hosted) -> Result<()> {
     Ok(())
 }
 
-async fn jobs_take_turns_within_their_tenants_quota(hosted: &Hosted) -> Result<()> {
+#[tokio::test]
+async fn idle_tasks_make_room_within_their_tenants_quotas() -> Result<()> {
+    let hosted = start_with_javascript(&["taskmanager.sandbox.rest-after=1 h"]).await?;
+    side_by_side!(&hosted, jobs_take_turns_and_can_be_upgraded, state_leaves_less_room_for_instances)
+}
+
+async fn jobs_take_turns_and_can_be_upgraded(hosted: &Hosted) -> Result<()> {
     let user = hosted.limited("small", json!({ "instances": 4 })).await?;
-    let names = ["a", "b", "c", "d"];
+    let names = ["a", "b", "c"];
+    for (round, unit) in ["kg", "lb"].into_iter().enumerate() {
+        for name in names {
+            deploy(&user, name, counter(unit, "a").text("option", QUICK_CHECKPOINTS)).await?;
+        }
+
+        user.append("in", "record").await?;
+        let rows = wait_for_rows(&user, (round + 1) * names.len()).await?;
+        ensure!(rows[round * names.len()..] == vec![format!("{} {unit} a", round + 1); names.len()], "{rows:?}");
+    }
+    try_join_all(names.map(|name| check_no_failure(&user, name))).await.map(drop)
+}
+
+async fn state_leaves_less_room_for_instances(hosted: &Hosted) -> Result<()> {
+    const KEYS: usize = 30;
+    let user = hosted.limited("hoarding", json!({ "memory": 80_000_000 })).await?;
+    deploy(&user, "hoard", source(HOARD)).await?;
+    for key in 0..KEYS {
+        user.append("keys", key.to_string()).await?;
+        wait_for_rows(&user, key + 1).await?;
+    }
+
+    // Each job takes about 20 MB, so all of them would fit without the state.
+    let names = ["a", "b", "c"];
     for name in names {
         deploy(&user, name, counter("kg", "a").text("option", QUICK_CHECKPOINTS)).await?;
     }
-
     user.append("in", "record").await?;
-    ensure!(wait_for_rows(&user, names.len()).await? == ["1 kg a"; 4]);
+    wait_for_rows(&user, KEYS + names.len()).await?;
     try_join_all(names.map(|name| check_no_failure(&user, name))).await.map(drop)
 }
 

@@ -114,7 +114,7 @@ impl MemoryBudget {
         purpose: Purpose,
         work: impl Fn() -> F,
     ) -> Result<F::Output, MemoryError> {
-        if CURRENT.try_with(|_| ()).is_ok() {
+        if is_inside_work() {
             return Ok(Box::pin(work()).await);
         }
 
@@ -235,6 +235,10 @@ struct Account {
     /// What the ledger knows. It never shrinks, because work that has freed memory often needs it again.
     claimed_bytes: AtomicU64,
     instance_bytes: Arc<AtomicU64>,
+}
+
+pub(crate) fn is_inside_work() -> bool {
+    CURRENT.try_with(|_| ()).is_ok()
 }
 
 /// Returns the counter for the memory of the current work's instances. The quota `memory` applies to it separately from

@@ -16,7 +16,9 @@ use std::task::{Context, Poll, Waker};
 use millrace_types::{SandboxLimits, TenantId};
 
 pub use places::InstanceUse;
-use places::{InstanceLimit, Places, Waiter};
+use places::{Holder, InstanceLimit, Places, Waiter};
+
+use crate::memory_budget::is_inside_work;
 
 /// The processors of a process, shared by the guests of all tenants.
 #[derive(Debug)]
@@ -77,9 +79,11 @@ impl Shares {
     /// # Errors
     /// If the tenant may have no more instances.
     pub(crate) fn join(self: &Arc<Self>, tenant: &TenantId, limits: &SandboxLimits) -> Result<Member, InstanceLimit> {
-        let memory =
-            self.change_members(|places| places.join(tenant, limits.processor_weight, limits.tenant_instances_max))?;
-        Ok(Member { shares: Arc::clone(self), tenant: tenant.clone(), memory })
+        let holder = if is_inside_work() { Holder::Request } else { Holder::Task };
+        let memory = self.change_members(|places| {
+            places.join(tenant, holder, limits.processor_weight, limits.tenant_instances_max)
+        })?;
+        Ok(Member { shares: Arc::clone(self), tenant: tenant.clone(), holder, memory })
     }
 }
 
@@ -88,12 +92,13 @@ impl Shares {
 pub(crate) struct Member {
     shares: Arc<Shares>,
     tenant: TenantId,
+    holder: Holder,
     memory: Arc<AtomicU64>,
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.shares.change_members(|places| places.leave(&self.tenant));
+        self.shares.change_members(|places| places.leave(&self.tenant, self.holder));
     }
 }
 

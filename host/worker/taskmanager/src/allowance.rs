@@ -89,9 +89,14 @@ impl Allowance {
         quotas.min().map_or(u64::MAX, |limit| limit.saturating_mul(2).max(RESTORED_BYTES_MIN))
     }
 
+    /// Returns the size of the state that the tenant's tasks have in memory.
+    pub(crate) fn state_memory_bytes(&self) -> u64 {
+        self.totals.state_memory_bytes.load(Ordering::Relaxed)
+    }
+
     /// Checks the tenant's state against its quotas. The error has the excess in bytes.
     pub(crate) fn check_state(&self) -> Result<(), (u64, Box<Failure>)> {
-        let in_memory = self.totals.state_memory_bytes.load(Ordering::Relaxed);
+        let in_memory = self.state_memory_bytes();
         let state = in_memory + self.totals.state_disk_bytes.load(Ordering::Relaxed);
         let exceeded = |quota: Quota, limit: u64, used: u64, what: &str, remedy: &str| {
             let message = format!("{}: {what} take {} on this TaskManager", quota.reached(limit), format_bytes(used));

@@ -21,6 +21,7 @@ use millrace_types::{
 use millrace_wire::BatchView;
 
 use crate::detailed_counts::DetailedCounts;
+use crate::memory_meter::MemoryMeter;
 use crate::peek::Peeks;
 use crate::rates::Rates;
 use crate::recent_input::RecentInput;
@@ -42,6 +43,7 @@ pub(crate) fn rows_in(batch: &BatchView) -> usize {
 pub(crate) struct OperatorMetrics {
     counters: [AtomicU64; OperatorCounter::COUNT],
     memory_bytes: AtomicU64,
+    memory_meter: Mutex<MemoryMeter>,
     input_watermark: AtomicI64,
     output_watermark: AtomicI64,
     /// When the input watermark last advanced, counted from the start of the task.
@@ -62,6 +64,7 @@ impl OperatorMetrics {
         Self {
             counters: std::array::from_fn(|_| AtomicU64::new(0)),
             memory_bytes: AtomicU64::new(0),
+            memory_meter: Mutex::new(MemoryMeter::new(Instant::now())),
             input_watermark: AtomicI64::new(MIN_EVENT_TIME),
             output_watermark: AtomicI64::new(MIN_EVENT_TIME),
             advanced_at_ms: AtomicU64::new(0),
@@ -85,7 +88,16 @@ impl OperatorMetrics {
     }
 
     pub(crate) fn memory(&self, bytes: u64) {
-        self.memory_bytes.store(bytes, Ordering::Relaxed);
+        if bytes != self.memory_bytes.load(Ordering::Relaxed) {
+            let mut meter = self.memory_meter.lock().unwrap_or_else(PoisonError::into_inner);
+            meter.count(self.memory_bytes.swap(bytes, Ordering::Relaxed), Instant::now());
+        }
+    }
+
+    fn take_memory_kib_ms(&self) -> u64 {
+        let mut meter = self.memory_meter.lock().unwrap_or_else(PoisonError::into_inner);
+        meter.count(self.memory_bytes.load(Ordering::Relaxed), Instant::now());
+        meter.take_kib_ms()
     }
 
     pub(crate) fn note_event_timer(&self, at: EventTime) {
@@ -405,12 +417,11 @@ impl TaskMetrics {
         let more = self.used_so_far() - before;
         used.0 = now;
         used.1 += more;
-        let memory_bytes: u64 =
-            self.operators.values().map(|operator| operator.memory_bytes.load(Ordering::Relaxed)).sum();
+
         let gauge = |gauge| self.gauges[usize::from(gauge)].load(Ordering::Relaxed);
         let state_bytes = gauge(TaskGauge::StateMemoryBytes) + gauge(TaskGauge::StateDiskBytes);
         let since_ms = u64::try_from(now.saturating_sub(taken_at).as_millis()).unwrap_or(u64::MAX);
-        let memory_kib_ms = Usage::kib_ms(memory_bytes, since_ms);
+        let memory_kib_ms = self.operators.values().map(OperatorMetrics::take_memory_kib_ms).sum();
         Usage { memory_kib_ms, live_state_kib_ms: Usage::kib_ms(state_bytes, since_ms), ..more }
     }
 
@@ -510,6 +521,18 @@ mod tests {
         metrics.add_processor_time(10_000, 0);
         let more = metrics.take_usage();
         assert_eq!((used.host_processor_us, more.processor_us, more.host_processor_us), (2, 10, 0));
+    }
+
+    #[tokio::test]
+    async fn memory_that_is_freed_between_two_reports_is_billed_once() {
+        let metrics = TaskMetrics::new([NodeId(1)]);
+        let operator = metrics.operator(NodeId(1)).unwrap();
+        operator.memory(1024);
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        operator.memory(0);
+
+        assert!(metrics.take_usage().memory_kib_ms >= 5);
+        assert_eq!(metrics.take_usage().memory_kib_ms, 0);
     }
 
     #[test]

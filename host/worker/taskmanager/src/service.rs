@@ -23,8 +23,8 @@ use crate::error::TaskManagerError;
 use crate::gauges::Gauges;
 use crate::handle::{Inbound, Inner, TaskManagerHandle};
 use crate::inquiry::LiveTasks;
-use crate::instance_room::InstanceRoom;
 use crate::log::TaskLogs;
+use crate::open_instances::OpenInstances;
 use crate::options::TaskManagerOptions;
 use crate::prefetch::Prefetches;
 use crate::run::{CacheSpace, TaskEnvironment, task_report};
@@ -58,7 +58,7 @@ pub struct TaskManager {
     /// When to delete the local state copies of an earlier run, unless their jobs have requested a slot by then.
     claim_until: Option<Instant>,
     usage: UsageMeter,
-    instance_room: Arc<InstanceRoom>,
+    open_instances: Arc<OpenInstances>,
     /// The total and the available memory at the last usage report. They are too costly to read for every heartbeat.
     memory_bytes: (u64, u64),
 }
@@ -87,11 +87,11 @@ impl TaskManager {
         let live = LiveTasks::default();
         let in_memory_max = state_bytes_max();
         let disk = disk_options(&options)?;
-        let instance_room = Arc::new(InstanceRoom::new(sandbox.clone(), options.cores, options.rest_after));
+        let open_instances = Arc::new(OpenInstances::new(sandbox.clone(), options.cores, options.rest_after));
         let environment = TaskEnvironment {
             id: options.id.clone(),
             sandbox: sandbox.clone(),
-            instance_room: Arc::clone(&instance_room),
+            open_instances: Arc::clone(&open_instances),
             components: Components::new(components, sandbox.clone()),
             exchange: exchange.clone(),
             data: data.clone(),
@@ -133,7 +133,7 @@ impl TaskManager {
             prefetches,
             claim_until: Some(Instant::now() + CLAIM_TIMEOUT),
             usage: UsageMeter::new(),
-            instance_room,
+            open_instances,
             memory_bytes: memory::machine_bytes(),
             options,
         };
@@ -230,7 +230,7 @@ impl TaskManager {
         self.send_heartbeat(stats, logs);
         if report_is_due {
             self.memory_bytes = memory::machine_bytes();
-            self.instance_room.free_memory(self.memory_bytes);
+            self.open_instances.free_memory(self.memory_bytes);
             self.charge_slots();
             self.tasks.take_usage().for_each(|(job, used)| self.usage.add(job, used));
             self.outbox.extend(self.usage.report());

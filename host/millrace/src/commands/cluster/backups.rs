@@ -66,7 +66,7 @@ pub(super) fn restore(file: &Path, data_dir: &Path, id: MemberId) -> Result<()> 
 
     println_stdout(
         "Tokens, secrets, grants and quotas are now those of the backup. If you have revoked any since then, revoke \
-         them again.",
+         them again. Usage since the backup is no longer counted.",
     );
     Ok(())
 }

@@ -26,11 +26,21 @@ impl InstanceLimit {
 /// How many instances a process has, and whether a tenant could add one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InstanceUse {
+    /// The instances of the tenant's tasks.
     pub of_tenant: usize,
     pub of_process: usize,
     pub of_process_max: usize,
     /// Whether the process has room for another instance of the tenant, whatever that tenant's quota.
     pub has_room: bool,
+}
+
+/// What an instance belongs to. A tenant's quota applies to each kind separately, so a standalone process allows what a
+/// JobManager and a TaskManager would, and a tenant whose tasks fill the quota can still upgrade them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Holder {
+    Task,
+    /// Work on the leader, such as a plan, a test or a query.
+    Request,
 }
 
 /// Maximum credit that an idle tenant accumulates, in nanoseconds: it makes up for time missed between two calls.
@@ -61,6 +71,8 @@ pub(super) struct Places {
 #[derive(Debug)]
 struct Tenant {
     instances: usize,
+    /// How many of those belong to requests.
+    instances_of_requests: usize,
     /// Size of the linear memory of all instances, in bytes.
     memory: Arc<AtomicU64>,
     weight: u64,
@@ -68,6 +80,15 @@ struct Tenant {
     charged: u64,
     taken: usize,
     waiting: VecDeque<Waiter>,
+}
+
+impl Tenant {
+    fn instances_of(&self, holder: Holder) -> usize {
+        match holder {
+            Holder::Task => self.instances - self.instances_of_requests,
+            Holder::Request => self.instances_of_requests,
+        }
+    }
 }
 
 impl Places {
@@ -87,28 +108,42 @@ impl Places {
     }
 
     pub(super) fn instance_use(&self, id: &TenantId) -> InstanceUse {
-        let of_tenant = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
+        let tenant = self.tenants.get(id);
+        let of_tenant = tenant.map_or(0, |tenant| tenant.instances_of(Holder::Task));
         let of_process = self.tenants.values().map(|tenant| tenant.instances).sum();
         let pool_size = pool::size_for(u32::try_from(self.instances_max).unwrap_or(u32::MAX)) as usize;
-        let limit = if of_tenant < FEW_INSTANCES { pool_size } else { self.instances_max };
+        let limit = if self.has_few_instances(id) { pool_size } else { self.instances_max };
         InstanceUse { of_tenant, of_process, of_process_max: self.instances_max, has_room: of_process < limit }
+    }
+
+    fn has_few_instances(&self, id: &TenantId) -> bool {
+        self.tenants.get(id).is_none_or(|tenant| tenant.instances < FEW_INSTANCES)
     }
 
     /// Adds an instance to a tenant and sets the tenant's weight. Returns the tenant's shared memory counter.
     ///
     /// # Errors
     /// If the tenant may have no more instances.
-    pub(super) fn join(&mut self, id: &TenantId, weight: u32, own_max: u32) -> Result<Arc<AtomicU64>, InstanceLimit> {
-        let InstanceUse { of_tenant: own, of_process: all, .. } = self.instance_use(id);
+    pub(super) fn join(
+        &mut self,
+        id: &TenantId,
+        holder: Holder,
+        weight: u32,
+        own_max: u32,
+    ) -> Result<Arc<AtomicU64>, InstanceLimit> {
+        let own = self.tenants.get(id).map_or(0, |tenant| tenant.instances_of(holder));
         if own >= own_max as usize {
             return Err(InstanceLimit::Tenant(own));
         }
-        if all >= self.instances_max && own >= FEW_INSTANCES {
+        let all = self.instance_use(id).of_process;
+        if all >= self.instances_max && !self.has_few_instances(id) {
             return Err(InstanceLimit::Process(all));
         }
+
         let charged = self.level;
         let tenant = self.tenants.entry(id.clone()).or_insert_with(|| Tenant {
             instances: 0,
+            instances_of_requests: 0,
             memory: Arc::default(),
             weight: 1,
             charged,
@@ -116,14 +151,16 @@ impl Places {
             waiting: VecDeque::new(),
         });
         tenant.instances += 1;
+        tenant.instances_of_requests += usize::from(holder == Holder::Request);
         tenant.weight = u64::from(weight.max(1));
         Ok(Arc::clone(&tenant.memory))
     }
 
     /// Removes an instance of a tenant. The instance must neither hold a place nor wait for one.
-    pub(super) fn leave(&mut self, id: &TenantId) {
+    pub(super) fn leave(&mut self, id: &TenantId, holder: Holder) {
         if let Some(tenant) = self.tenants.get_mut(id) {
             tenant.instances -= 1;
+            tenant.instances_of_requests -= usize::from(holder == Holder::Request);
             if tenant.instances == 0 {
                 self.tenants.remove(id);
             }
@@ -220,7 +257,7 @@ mod tests {
                 Some(waiter) => drop(waiting.insert(waiter, at)),
             };
         for (at, (name, weight, tasks)) in spinning.iter().enumerate() {
-            (0..*tasks).for_each(|_| drop(places.join(&tenant(name), *weight, u32::MAX).unwrap()));
+            (0..*tasks).for_each(|_| drop(places.join(&tenant(name), Holder::Task, *weight, u32::MAX).unwrap()));
             (0..*tasks).for_each(|_| begin(&mut places, &mut runnable, &mut waiting, at));
         }
         let mut got = vec![0; spinning.len()];
@@ -251,6 +288,20 @@ mod tests {
     }
 
     #[test]
+    fn the_quota_applies_to_tasks_and_requests_separately() {
+        let mut places = Places::new(1, usize::MAX);
+        let id = tenant("acme");
+        for holder in [Holder::Task, Holder::Request] {
+            places.join(&id, holder, 1, 1).unwrap();
+            assert!(places.join(&id, holder, 1, 1).unwrap_err().is_quota());
+        }
+
+        places.leave(&id, Holder::Request);
+        assert!(places.join(&id, Holder::Task, 1, 1).is_err());
+        assert!(places.join(&id, Holder::Request, 1, 1).is_ok());
+    }
+
+    #[test]
     fn shares_are_those_of_the_weights() {
         let got = shares_of(2, &[("light", 1, 8), ("heavy", 3, 8)], 10, 1_000);
         assert!((1_450..=1_550).contains(&got[1]), "{got:?}");
@@ -264,7 +315,7 @@ mod tests {
         let busy = tenant("busy");
         let rested = tenant("rested");
         for id in [&busy, &busy, &rested] {
-            places.join(id, 1, u32::MAX).unwrap();
+            places.join(id, Holder::Task, 1, u32::MAX).unwrap();
         }
         assert!(places.begin(&busy).is_none());
         let waits = places.begin(&busy).unwrap();

@@ -42,7 +42,7 @@ use rand::rngs::StdRng;
 use resting::Body;
 use tokio::time::Instant;
 
-use crate::instance_room::{InstanceRoom, OpenInstance};
+use crate::open_instances::{OpenInstance, OpenInstances};
 use crate::run::failed_records::Reporter;
 use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
@@ -54,7 +54,7 @@ use crate::run::stored_watermarks::RestoredWatermarks;
 /// The settings for opening each instance of a segment.
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
-    pub room: Arc<InstanceRoom>,
+    pub open_instances: Arc<OpenInstances>,
     pub component: CompiledComponent,
     /// Identifies this code in the snapshots that it writes.
     pub state_writer: String,

@@ -28,8 +28,8 @@ use tokio::time::Instant;
 
 use crate::allowance::Allowances;
 use crate::components::{Components, Held};
-use crate::instance_room::InstanceRoom;
 use crate::log::Level;
+use crate::open_instances::OpenInstances;
 use crate::run::asynchronous::{AsyncSegment, restored_rows};
 use crate::run::chain::Chain;
 use crate::run::collect::CollectLink;
@@ -48,7 +48,7 @@ use crate::run::uploads::{Chains, TaskCopies};
 pub(crate) struct TaskEnvironment {
     pub id: TaskManagerId,
     pub sandbox: Sandbox,
-    pub instance_room: Arc<InstanceRoom>,
+    pub open_instances: Arc<OpenInstances>,
     pub components: Components,
     pub exchange: Exchange,
     /// Connections to other TaskManagers; `None` if this TaskManager has no data plane.

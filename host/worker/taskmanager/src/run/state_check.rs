@@ -15,7 +15,9 @@ use millrace_state::StateId;
 use millrace_types::{Failure, FailureKind, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
-use crate::run::shared::wall_clock_ms;
+use crate::open_instances::Opening;
+use crate::run::open::TaskEnvironment;
+use crate::run::shared::{TaskShared, wall_clock_ms};
 use crate::run::state::{Effort, StateAccess};
 
 pub(crate) const KEYED: BatchFlags = BatchFlags { timestamped: false, keyed: true };
@@ -67,7 +69,7 @@ pub(crate) fn unreadable(state: &StoredStateName, error: GuestError) -> Failure 
     refusal(&format!("the state \"{}\"", state.name), &state.uid, error)
 }
 
-async fn open(
+async fn open_with_retries(
     sandbox: &Sandbox,
     component: &CompiledComponent,
     code: &StateReaderCode,
@@ -92,12 +94,22 @@ async fn open(
 
 /// Fails unless the code can go on with what the segments have stored.
 pub(crate) async fn check(
-    sandbox: &Sandbox,
+    environment: &TaskEnvironment,
+    task: &TaskShared,
     component: &CompiledComponent,
     code: &StateReaderCode,
     segments: &[StoredSegment],
 ) -> Result<(), Failure> {
-    let Some(mut reader) = open(sandbox, component, code).await? else { return Ok(()) };
+    let opening = Opening {
+        tenant: component.tenant(),
+        job: task.attempt.job,
+        limits: &code.component.limits,
+        state_bytes: task.allowance.state_memory_bytes(),
+        earlier_memory_bytes: None,
+    };
+    let open = Box::pin(open_with_retries(&environment.sandbox, component, code));
+    let Some(mut reader) = environment.open_instances.open_in_turn(opening, open).await? else { return Ok(()) };
+
     let mut stored = reader.stored_state();
     for StoredSegment { state, inputs, folding } in segments {
         let uids = state.lock().uids.clone();

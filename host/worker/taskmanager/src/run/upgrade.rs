@@ -95,13 +95,14 @@ impl Upgrades {
         let (environment, tenant) = (Arc::clone(&self.environment), self.tenant.clone());
         let (wanted, reader) = (upgrade.code.clone(), upgrade.reader.clone().filter(|_| !stored.is_empty()));
         let secrets = self.secrets.clone();
+        let shared = Arc::clone(&self.shared);
         let (sender, ready) = oneshot::channel();
         let preparing = tokio::spawn(async move {
             let prepare = async {
                 fits?;
                 if let Some(reader) = reader {
                     let (_held, component) = environment.components.get(&tenant, reader.component.digest).await?;
-                    state_check::check(&environment.sandbox, &component, &reader, &stored).await?;
+                    state_check::check(&environment, &shared, &component, &reader, &stored).await?;
                 }
                 if let Some(wanted) = wanted {
                     let variables = Variables::resolve(&wanted.env, &secrets).await?;

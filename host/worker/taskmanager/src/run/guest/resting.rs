@@ -10,8 +10,8 @@ use rand::RngExt;
 use tokio::time::Instant;
 
 use super::GuestSegment;
-use crate::instance_room::Opening;
 use crate::log::Level;
+use crate::open_instances::Opening;
 use crate::run::host::SegmentHost;
 use crate::run::shared::TaskError;
 
@@ -38,7 +38,7 @@ impl GuestSegment {
 
     /// Returns when the segment should rest, unless it gets work before.
     pub(crate) fn rest_deadline(&self) -> Option<Instant> {
-        self.plan.room.rest_deadline(self.may_rest.as_ref()?)
+        self.plan.open_instances.rest_deadline(self.may_rest.as_ref()?)
     }
 
     /// Restarts the idle time.
@@ -95,13 +95,14 @@ impl GuestSegment {
         host: Box<SegmentHost>,
         earlier_memory_bytes: Option<u64>,
     ) -> Result<(), TaskError> {
-        let room = Arc::clone(&self.plan.room);
+        let open_instances = Arc::clone(&self.plan.open_instances);
         let tenant = self.plan.component.tenant().clone();
         let limits = self.plan.spec.limits.clone();
         let job = self.shared.attempt.job;
+        let state_bytes = self.shared.allowance.state_memory_bytes();
 
-        let opening = Opening { tenant: &tenant, job, limits: &limits, earlier_memory_bytes };
-        room.open_in_turn(opening, Box::pin(self.replace(host))).await?;
+        let opening = Opening { tenant: &tenant, job, limits: &limits, state_bytes, earlier_memory_bytes };
+        open_instances.open_in_turn(opening, Box::pin(self.replace(host))).await?;
         self.offer_to_rest();
         Ok(())
     }
@@ -112,7 +113,7 @@ impl GuestSegment {
         let may_rest = self.plan.is_checkpointed && !self.plan.has_resident_program();
         let task = Arc::clone(&self.shared.asked_to_rest);
         self.may_rest =
-            may_rest.then(|| self.plan.room.add(self.plan.component.tenant(), self.shared.attempt.job, task));
+            may_rest.then(|| self.plan.open_instances.add(self.plan.component.tenant(), self.shared.attempt.job, task));
         self.note_use();
     }
 

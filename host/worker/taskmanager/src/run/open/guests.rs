@@ -77,7 +77,7 @@ impl Opener<'_> {
         edges.retain(|edge| segment.nodes.contains(&edge.source) && segment.nodes.contains(&edge.target));
         let plan = GuestPlan {
             sandbox: self.environment.sandbox.clone(),
-            room: Arc::clone(&self.environment.instance_room),
+            open_instances: Arc::clone(&self.environment.open_instances),
             component: compiled.clone(),
             component_name: component.to_owned(),
             spec,
@@ -115,7 +115,7 @@ impl Opener<'_> {
                 may_change_keys: true,
             };
             let stored = [StoredSegment { state: host.state.clone(), inputs: Vec::new(), folding: Vec::new() }];
-            Box::pin(state_check::check(&self.environment.sandbox, compiled, &code, &stored)).await?;
+            Box::pin(state_check::check(self.environment, self.shared, compiled, &code, &stored)).await?;
             if compiled.reads_stored_state() {
                 let text = "the restored state comes from other code. It can be decoded, but its fields and keys are \
                      unverified unless an upgrade has tried this code on them";

@@ -33,8 +33,10 @@ const ANSWER_TIME: Duration = Duration::from_secs(1);
 const ROOM_WAIT_MAX: Duration = Duration::from_secs(10);
 const ROOM_POLL: Duration = Duration::from_millis(50);
 
-/// One part in this many of the instances, and of the machine's memory, is kept free for builders, tests and bursts.
+/// One part in this many of the instances is kept free for builders, tests and bursts.
 const INSTANCES_PER_FREE_ONE: usize = 4;
+
+/// One part in this many of the machine's memory, and of a tenant's quota, is kept free for instances and state to grow.
 const BYTES_PER_FREE_ONE: u64 = 8;
 
 /// An open instance that could rest.
@@ -70,7 +72,9 @@ pub(crate) struct Opening<'a> {
     pub tenant: &'a TenantId,
     pub job: JobId,
     pub limits: &'a SandboxLimits,
-    /// How much memory it had before it rested; `None` at the start of its task.
+    /// The size of the tenant's state in memory, which counts against the same quota as its instances.
+    pub state_bytes: u64,
+    /// How much memory it had before it rested; `None` if it is new.
     pub earlier_memory_bytes: Option<u64>,
 }
 
@@ -82,7 +86,7 @@ struct Shortage {
 }
 
 /// The open instances of a TaskManager.
-pub(crate) struct InstanceRoom {
+pub(crate) struct OpenInstances {
     sandbox: Sandbox,
     rest_after: Option<Duration>,
     open: Mutex<Vec<Weak<OpenInstance>>>,
@@ -91,7 +95,7 @@ pub(crate) struct InstanceRoom {
     turns_of_tenants: Mutex<BTreeMap<TenantId, Weak<Semaphore>>>,
 }
 
-impl InstanceRoom {
+impl OpenInstances {
     pub(crate) fn new(sandbox: Sandbox, cores: usize, rest_after: Option<Duration>) -> Self {
         let turns_per_tenant = cores.max(1);
         let turns = Semaphore::new(turns_per_tenant * TENANTS_AT_ONCE);
@@ -130,7 +134,8 @@ impl InstanceRoom {
             // Neither semaphore is ever closed.
             let turn = (turns_of_tenant.acquire().await, self.turns.acquire().await);
             let is_overdue = *deadline.get_or_insert_with(|| Instant::now() + ROOM_WAIT_MAX) <= Instant::now();
-            if !self.make_room(&opening) || is_overdue {
+            let openings = self.turns_per_tenant - turns_of_tenant.available_permits();
+            if !self.make_room(&opening, openings) || is_overdue {
                 break turn;
             }
 
@@ -155,7 +160,9 @@ impl InstanceRoom {
     }
 
     /// Asks idle instances to make room. Returns whether the opening should wait for them.
-    fn make_room(&self, opening: &Opening<'_>) -> bool {
+    ///
+    /// `openings` is the number of the tenant's instances that are being opened, including this one.
+    fn make_room(&self, opening: &Opening<'_>, openings: usize) -> bool {
         let used = self.sandbox.instance_use(opening.tenant);
         let mut others = self.open_where(|other| other.job != opening.job);
 
@@ -177,14 +184,14 @@ impl InstanceRoom {
 
         let total_bytes: u64 = others.iter().map(|other| other.status().memory_bytes).sum();
         let expected_bytes = opening.earlier_memory_bytes.unwrap_or(total_bytes / others.len() as u64);
-        // The tenant's other turns may be opening instances that have not grown yet.
-        let needed_bytes = self.sandbox.memory_of(opening.tenant) + expected_bytes * self.turns_per_tenant as u64;
-        let over_quota = Shortage {
-            instances: (used.of_tenant + 1).saturating_sub(opening.limits.tenant_instances_max as usize),
-            memory_bytes: needed_bytes.saturating_sub(opening.limits.tenant_memory_bytes_max),
-        };
-        ask_to_rest(&others, over_quota);
-        over_quota != Shortage::default()
+        let used_bytes = self.sandbox.memory_of(opening.tenant) + opening.state_bytes;
+        let needed_bytes = used_bytes + expected_bytes * openings as u64;
+        let quota_bytes = opening.limits.tenant_memory_bytes_max;
+
+        let instances = (used.of_tenant + openings).saturating_sub(opening.limits.tenant_instances_max as usize);
+        let memory_bytes = needed_bytes.saturating_sub(quota_bytes - quota_bytes / BYTES_PER_FREE_ONE);
+        ask_to_rest(&others, Shortage { instances, memory_bytes });
+        instances > 0 || needed_bytes > quota_bytes
     }
 
     fn open_where(&self, is_wanted: impl Fn(&OpenInstance) -> bool) -> Vec<Arc<OpenInstance>> {
