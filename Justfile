@@ -320,7 +320,7 @@ bench-tables PART *ARGS: build compile
 bench-answers *ARGS: build compile
     {{packages}} scripts/python tests/bench/answers.py {{millrace}} "$@"
 
-# Measure what each tenant with a Python file costs a cluster.
+# Measure what tenants, quiet deployments and streams of small appends cost a cluster.
 bench-tenants *ARGS: build
     scripts/python tests/bench/tenants.py {{millrace}} {{ARGS}}
     scripts/python tests/bench/quiet.py {{millrace}} --deployments 2000 -D taskmanager.sandbox.rest-after=10s

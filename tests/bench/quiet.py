@@ -1,6 +1,6 @@
 """Measures what each of many quiet Python deployments costs on one `millrace standalone`, and checks their counts.
 
-Every deployment has its own source and its own two streams, and gets one event in each step.
+Every deployment has its own source and its own two streams, and gets a few events with long pauses.
 """
 
 import argparse
@@ -106,6 +106,11 @@ def send_event(cluster: Standalone, number: int, count: int) -> None:
     assert json.loads(body) == {"id": count, "name": str(number), "count": count}, body
 
 
+def send_events(cluster: Standalone, number: int, counts: list[int]) -> None:
+    for count in counts:
+        send_event(cluster, number, count)
+
+
 def for_each(cluster: Standalone, deployments: int, step: Callable[[int], None]) -> tuple[float, float]:
     """Returns the elapsed time of all steps, and the cluster's CPU time for each."""
     began = time.monotonic()
@@ -144,12 +149,18 @@ def measure(cluster: Standalone, deployments: int, settle_s: int, idle_s: int) -
     report("Idle CPU time of each, per second", f"{(cluster.cpu_seconds() - cpu_before) / idle_s / deployments * 1e6:.0f} µs")
     report("Private memory of each while idle", f"{(cluster.private_bytes() - memory_before) / deployments / 1e6:.2f} MB")
 
-    _, wake_cpu_s = for_each(cluster, deployments, lambda number: send_event(cluster, number, 2))
-    report("CPU time of an event after that", f"{wake_cpu_s * 1000:.1f} ms")
+    _, one_cpu_s = for_each(cluster, deployments, lambda number: send_event(cluster, number, 2))
+    report("CPU time of an event after that", f"{one_cpu_s * 1000:.1f} ms")
+
+    # The second of two events finds its job awake. It costs what the first one does, except for the waking.
+    time.sleep(settle_s)
+    _, two_cpu_s = for_each(cluster, deployments, lambda number: send_events(cluster, number, [3, 4]))
+    awake_cpu_s = two_cpu_s - one_cpu_s
+    report("… of which for waking", f"{(one_cpu_s - awake_cpu_s) * 1000:.1f} ms")
 
     cluster.kill()
     cluster.start()
-    elapsed_s, _ = for_each(cluster, deployments, lambda number: send_event(cluster, number, 3))
+    elapsed_s, _ = for_each(cluster, deployments, lambda number: send_event(cluster, number, 5))
     report("From a restart until all have answered", f"{elapsed_s:.0f} s")
 
     failures = [line for line in cluster.log.read_text().splitlines() if " ERROR " in line or " WARN " in line]
