@@ -11,20 +11,6 @@ use super::pack::{self, BLOCK_OBJECTS, PACK_BYTES_MAX, Pack, block_of};
 use super::stream::{Stream, first_absent};
 use crate::error::StreamError;
 
-/// What an open stream knows of its packs. The metadata log has none of it, because a restored backup could turn it back.
-#[derive(Debug, Default)]
-pub(crate) struct Packs {
-    /// The block after the last pack.
-    pub(crate) until_block: u64,
-    /// The total that packs have saved up to there.
-    pub(crate) saved_bytes: u64,
-    /// The same total up to the object `expired_until`.
-    pub(crate) saved_on_expired: u64,
-    pub(crate) expired_until: Option<u64>,
-    /// The newest pack, while the objects that it replaces may still exist.
-    pub(crate) undeleted_block: Option<u64>,
-}
-
 impl Stream {
     pub(crate) fn is_packed(&self, number: u64) -> bool {
         block_of(number) < self.lock().packs.until_block

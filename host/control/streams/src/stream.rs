@@ -15,7 +15,6 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use super::keys::{AnswerStart, Keys};
 use super::object::{self, Decoded, Head, Summary};
 use super::pack::Pack;
-use super::packs::Packs;
 use super::recent::Recent;
 use super::shared_loads::SharedLoads;
 use super::staged_cache::StagedCache;
@@ -184,6 +183,20 @@ impl Drop for Stream {
     fn drop(&mut self) {
         self.owner.bytes.fetch_sub(self.lock().charged, Ordering::Relaxed);
     }
+}
+
+/// What an open stream knows of its packs. The metadata log has none of it, because a restored backup could turn it back.
+#[derive(Debug, Default)]
+pub(crate) struct Packs {
+    /// The block after the last pack.
+    pub(crate) until_block: u64,
+    /// The total that packs have saved up to there.
+    pub(crate) saved_bytes: u64,
+    /// The same total up to the object `expired_until`.
+    pub(crate) saved_on_expired: u64,
+    pub(crate) expired_until: Option<u64>,
+    /// The newest pack, while the objects that it replaces may still exist.
+    pub(crate) undeleted_block: Option<u64>,
 }
 
 impl Stream {

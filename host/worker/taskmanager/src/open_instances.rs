@@ -109,6 +109,10 @@ impl OpenInstances {
         }
     }
 
+    pub(crate) fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
+    }
+
     /// Lets an instance be asked to rest until the result is dropped.
     pub(crate) fn add(&self, tenant: &TenantId, job: JobId, task: Arc<Notify>) -> Arc<OpenInstance> {
         let status = Mutex::new(Status { used_at: Instant::now(), memory_bytes: 0, asked_at: None });

@@ -15,8 +15,7 @@ use millrace_state::StateId;
 use millrace_types::{Failure, FailureKind, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
-use crate::open_instances::Opening;
-use crate::run::open::TaskEnvironment;
+use crate::open_instances::{OpenInstances, Opening};
 use crate::run::shared::{TaskShared, wall_clock_ms};
 use crate::run::state::{Effort, StateAccess};
 
@@ -94,7 +93,7 @@ async fn open_with_retries(
 
 /// Fails unless the code can go on with what the segments have stored.
 pub(crate) async fn check(
-    environment: &TaskEnvironment,
+    open_instances: &OpenInstances,
     task: &TaskShared,
     component: &CompiledComponent,
     code: &StateReaderCode,
@@ -107,8 +106,8 @@ pub(crate) async fn check(
         state_bytes: task.allowance.state_memory_bytes(),
         earlier_memory_bytes: None,
     };
-    let open = Box::pin(open_with_retries(&environment.sandbox, component, code));
-    let Some(mut reader) = environment.open_instances.open_in_turn(opening, open).await? else { return Ok(()) };
+    let open = Box::pin(open_with_retries(open_instances.sandbox(), component, code));
+    let Some(mut reader) = open_instances.open_in_turn(opening, open).await? else { return Ok(()) };
 
     let mut stored = reader.stored_state();
     for StoredSegment { state, inputs, folding } in segments {

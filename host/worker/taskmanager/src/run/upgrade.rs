@@ -102,7 +102,7 @@ impl Upgrades {
                 fits?;
                 if let Some(reader) = reader {
                     let (_held, component) = environment.components.get(&tenant, reader.component.digest).await?;
-                    state_check::check(&environment, &shared, &component, &reader, &stored).await?;
+                    state_check::check(&environment.open_instances, &shared, &component, &reader, &stored).await?;
                 }
                 if let Some(wanted) = wanted {
                     let variables = Variables::resolve(&wanted.env, &secrets).await?;

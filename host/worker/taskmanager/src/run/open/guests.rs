@@ -115,7 +115,8 @@ impl Opener<'_> {
                 may_change_keys: true,
             };
             let stored = [StoredSegment { state: host.state.clone(), inputs: Vec::new(), folding: Vec::new() }];
-            Box::pin(state_check::check(self.environment, self.shared, compiled, &code, &stored)).await?;
+            Box::pin(state_check::check(&self.environment.open_instances, self.shared, compiled, &code, &stored))
+                .await?;
             if compiled.reads_stored_state() {
                 let text = "the restored state comes from other code. It can be decoded, but its fields and keys are \
                      unverified unless an upgrade has tried this code on them";
