@@ -31,8 +31,8 @@ const FAILURES_MAX: u32 = 5;
 /// The pause after a failure, and while the cluster has processes that cannot read packs.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// A pack is deleted only when all of its records have expired. So it takes no lines if its block spans more than the
-/// retention divided by this, because the oldest ones would stay in the storage for too long.
+/// A pack is deleted only when all of its records have expired. If a block spans more than the retention divided by
+/// this number, its records stay in their own objects, so that the oldest ones can be deleted on time.
 const RETENTION_PER_BLOCK_MIN: u64 = 10;
 
 impl Stream {

@@ -66,7 +66,7 @@ impl Stream {
         packs.saved_bytes = pack.saved_until(end);
         packs.undeleted_block = Some(block_of(end) - 1);
 
-        // The savings on expired objects are counted anew if this pack may have some of those.
+        // If this pack may contain expired objects, their savings have to be counted again.
         packs.expired_until.take_if(|until| block_of(*until) + 1 == block_of(end));
     }
 

@@ -12,7 +12,7 @@ use super::pack::{Pack, block_of};
 use super::stream::Stream;
 use crate::error::StreamError;
 
-/// A read ends once it has so many bytes, or so many objects or packs.
+/// One read ends when it reaches any of these limits.
 const READ_BYTES: u64 = 1024 * 1024;
 const READ_OBJECTS_MAX: u64 = 256;
 const READ_PACKS_MAX: u64 = 5;
