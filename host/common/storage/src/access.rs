@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use object_store::aws::AmazonS3;
 
@@ -45,6 +46,11 @@ impl StorageAccess {
     /// Returns the folder for temporary files.
     pub fn scratch(&self) -> &std::path::Path {
         &self.0.scratch
+    }
+
+    /// Returns whether S3 has answered a request with 429, or with 503 and the code `SlowDown`, within this period.
+    pub fn was_throttled_within(&self, period: Duration) -> bool {
+        self.0.requests.was_throttled_within(period)
     }
 
     /// Opens the checkpoint store at a location. Creates a missing local folder. Blocks on local folders; sends no

@@ -10,8 +10,8 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use http::header::{HeaderValue, IF_NONE_MATCH};
@@ -173,11 +173,37 @@ fn is_credential_key(key: &Key) -> bool {
 
 /// Limits the requests of all clients of a process to [`REQUESTS_MAX`]. Clones share the limit.
 #[derive(Debug, Clone)]
-pub(crate) struct Requests(Arc<Semaphore>);
+pub(crate) struct Requests {
+    permits: Arc<Semaphore>,
+    /// When S3 last asked for fewer requests.
+    throttled_at: Arc<Mutex<Option<Instant>>>,
+}
 
 impl Default for Requests {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(REQUESTS_MAX)))
+        Self { permits: Arc::new(Semaphore::new(REQUESTS_MAX)), throttled_at: Arc::default() }
+    }
+}
+
+impl Requests {
+    pub(crate) fn was_throttled_within(&self, period: Duration) -> bool {
+        let throttled_at = self.throttled_at.lock().unwrap_or_else(PoisonError::into_inner);
+        throttled_at.is_some_and(|at| at.elapsed() <= period)
+    }
+
+    /// Passes a response on, and remembers whether it asks for fewer requests.
+    async fn note_throttling(&self, response: HttpResponse) -> Result<HttpResponse, HttpError> {
+        let status = response.status();
+        if !matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
+            return Ok(response);
+        }
+
+        let (head, body) = response.into_parts();
+        let body = body.bytes().await?;
+        if status == StatusCode::TOO_MANY_REQUESTS || String::from_utf8_lossy(&body).contains("<Code>SlowDown<") {
+            *self.throttled_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        }
+        Ok(HttpResponse::from_parts(head, body.into()))
     }
 }
 
@@ -249,12 +275,13 @@ impl HttpService for CreateOnly {
             request.headers_mut().insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         }
         // The semaphore is never closed; if it were, no request would have to wait.
-        let _permit = self.requests.0.acquire().await.ok();
+        let _permit = self.requests.permits.acquire().await.ok();
         let bucket_host = self.bucket_host.as_deref().filter(|host| request.uri().host() == Some(*host));
         let response = self.send(request).await.map_err(|error| match bucket_host {
             Some(host) if error.kind() == HttpErrorKind::Connect => suggest_path_style(&error, host),
             _ => error,
         })?;
+        let response = self.requests.note_throttling(response).await?;
 
         // `object_store` would report this redirect without its headers.
         match bucket_region(&response) {
