@@ -67,13 +67,13 @@ class Cluster:
         self.workers = [place(f"tm{number}", 10 + number) for number in range(1, task_managers + 1)]
         self.machines = self.members + self.workers
         self.admin = Members(self.members, f"mrt_{secrets.token_hex(16)}")
-        options = options | {
-            "security.authentication.admin-token": self.admin.token,
-            "security.authentication.enabled": "true",
+        folders = {
             "high-availability.storageDir": str(Path("data/shared").absolute()),
             # Otherwise each of the processes would compile the same code on the same few processors.
             "taskmanager.sandbox.compile.cache": str(Path("compiled").absolute()),
         }
+        security = {"security.authentication.admin-token": self.admin.token, "security.authentication.enabled": "true"}
+        options = folders | options | security
         addresses = [f"{member.host}:{RPC_PORT}" for member in self.members]
         peers = ",".join(f"{number}={address}:{REST_PORT}" for number, address in enumerate(addresses, 1))
         for number, member in enumerate(self.members, 1):

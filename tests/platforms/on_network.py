@@ -1,17 +1,26 @@
-"""Three JobManagers and eight TaskManagers on a network that is cut, loses packets and delays them. Jobs and streams stay exact."""
+"""Three JobManagers and eight TaskManagers on a network that is cut, loses packets and delays them. Jobs and streams stay exact.
+
+The last step adds storage outages, kills and changes of deployments. `seeds.py` runs it alone.
+"""
 
 import os
 import random
+import shutil
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
+from pathlib import Path
 
+import seeds
 import suite
 from counting import Counting, build
 from links import connect, delaying, dropping
 from machines import Cluster, Machine
 
 SEED = int(os.environ.get("MILLRACE_SEED", "0"))
+# Each seed takes about two and a half minutes of the suite's budget.
+SEEDS = range(SEED, SEED + int(os.environ.get("MILLRACE_SEEDS", "2")))
+SIDE_BY_SIDE = int(os.environ.get("MILLRACE_SIDE_BY_SIDE", "1"))
 RANDOM_ROUNDS = 10
 # One fault is shorter than the heartbeat's timeout, one longer, and one longer than tasks run without a leader.
 BRIEF_S, LONG_S, LONGEST_S = 1.5, 8, 35
@@ -45,6 +54,13 @@ class Network:
     def catches_up(self) -> None:
         for counting in self.jobs:
             counting.catches_up()
+
+    def finish(self) -> None:
+        """Checks the jobs' output and ends the cluster, unless that has happened already."""
+        if self.jobs:
+            print(f"    {sum(counting.finish() for counting in self.jobs)} records, each exactly once", flush=True)
+            self.jobs = []
+            self.cluster.kill()
 
 
 def partitions(network: Network) -> None:
@@ -103,7 +119,7 @@ def delay(network: Network) -> None:
     network.survives("a slow leader", delaying([network.cluster.leader()], ms=1500, jitter_ms=500), 2 * LONG_S)
 
 
-def at_random(network: Network) -> None:
+def random_links(network: Network) -> None:
     """Drops packets between random groups of machines, by MILLRACE_SEED."""
     chance, machines = network.chance, network.cluster.machines
     for _ in range(RANDOM_ROUNDS):
@@ -115,9 +131,16 @@ def at_random(network: Network) -> None:
             network.survives(what, dropping(*directions, percent=percent), chance.choice([BRIEF_S, 4, LONG_S]))
 
 
-def end(network: Network) -> None:
-    print(f"    {sum(counting.finish() for counting in network.jobs)} records, each exactly once")
+def at_random(network: Network) -> None:
+    """Kills processes and cuts them off from S3 and each other while deployments change, by MILLRACE_SEED and MILLRACE_SEEDS."""
+    # Each seed has its own cluster, which should not compete with this one for the processors.
+    network.finish()
+
+    binary = shutil.which("millrace")
+    assert binary, "millrace is not on the PATH"
+    failed = seeds.run_all(SEEDS, SIDE_BY_SIDE, Path(binary))
+    assert not failed, f"these seeds have failed: {failed}"
 
 
 if __name__ == "__main__":
-    suite.main("network", Network, [partitions, one_sided, partial, loss, delay, at_random], end)
+    suite.main("network", Network, [partitions, one_sided, partial, loss, delay, random_links, at_random], Network.finish)
