@@ -48,8 +48,8 @@ struct Inner {
     invited: bool,
     /// Whether the lease was last renewed for [`ALONE`].
     is_alone: bool,
-    /// Whether this process has given up leading, for good.
-    has_resigned: bool,
+    /// The vote under which this member has given up leading. It gets a lease again only by winning another election.
+    resigned: Option<Vote>,
 }
 
 impl Acks {
@@ -87,7 +87,7 @@ impl Acks {
             inner.vote = Some(vote);
             inner.sent.clear();
         }
-        if inner.has_resigned || inner.elections > 0 || inner.floor.is_some_and(|floor| as_of <= floor) {
+        if inner.resigned == Some(vote) || inner.elections > 0 || inner.floor.is_some_and(|floor| as_of <= floor) {
             inner.end();
             return None;
         }
@@ -134,10 +134,10 @@ impl Acks {
         self.lock().lease.as_ref().is_some_and(Lease::is_valid)
     }
 
-    /// Ends the lease, and grants this process no other.
-    pub(crate) fn resign(&self) {
+    /// Ends the lease, and grants no other under this vote.
+    pub(crate) fn resign(&self, vote: Vote) {
         let mut inner = self.lock();
-        inner.has_resigned = true;
+        inner.resigned = Some(vote);
         inner.end();
     }
 
@@ -209,6 +209,17 @@ mod tests {
         assert!(acks.renew(vote, &[BTreeSet::from([1])], long_ago).is_some());
         let among_others = acks.renew(vote, &[BTreeSet::from([1, 2])], Instant::now());
         assert!(among_others.is_none(), "the other one has not been heard of");
+    }
+
+    #[test]
+    fn a_leader_that_has_resigned_needs_a_new_election_for_a_lease() {
+        let (acks, vote) = acks_of_leader();
+        let voters = [BTreeSet::from([1])];
+        let lease = acks.renew(vote, &voters, Instant::now()).unwrap();
+        acks.resign(vote);
+        assert!(acks.renew(vote, &voters, Instant::now()).is_none());
+        assert!(acks.renew(Vote::new_committed(3, 1), &voters, Instant::now()).is_some());
+        assert!(!lease.is_valid());
     }
 
     #[test]

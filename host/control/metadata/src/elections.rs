@@ -3,6 +3,9 @@
 //! A member whose leader is silent first asks the voters whether they *would* elect it. The question changes nothing,
 //! and a member that still hears its leader says no. Only with a quorum of yeses does the member raise its term. So a
 //! member that is cut off, restarts or was removed does not end the term of a healthy leader.
+//!
+//! A member that cannot reach the storage stands one election timeout later than the others. It still votes, and it wins
+//! if nobody else can.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -65,7 +68,7 @@ impl Candidate {
 
     /// Returns when this member should stand unless it hears of a leader; `None` if it must not.
     fn due(&self, position: &Position, patience: Duration) -> Option<Instant> {
-        let Voter { member, promise, is_leaving, .. } = &self.voter;
+        let Voter { member, promise, health, is_leaving, .. } = &self.voter;
         let votes = position.voters.iter().any(|set| set.contains(member));
         let is_out = self.admission.blank().is_some() || is_leaving.load(Ordering::Acquire);
         if position.role == ServerState::Leader || !votes || is_out {
@@ -77,7 +80,10 @@ impl Candidate {
             (false, _) if position.vote.is_committed() => promise.timeout(),
             (false, _) => patience,
         };
-        Some(position.voted_at + wait)
+
+        let gives_way = health.lacks_storage(*member) && !self.voter.is_alone(position);
+        let head_start = if gives_way { promise.timeout() } else { Duration::ZERO };
+        Some(position.voted_at + wait + head_start)
     }
 
     /// Asks the other voters for their pre-votes, until a quorum agrees or the time is up.

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use crate::acks::Acks;
 use crate::disk::Fault;
 use crate::error::MetadataError;
+use crate::health::Health;
 use crate::leadership::Leadership;
 use crate::membership::{GroupStatus, MemberRole, MemberStatus};
 use crate::peers::Peers;
@@ -27,6 +28,7 @@ pub(crate) struct Group {
     pub(crate) raft: Raft,
     pub(crate) runtime: Handle,
     pub(crate) acks: Arc<Acks>,
+    pub(crate) health: Arc<Health>,
     pub(crate) peers: Peers,
     pub(crate) fault: Fault,
     pub(crate) leadership: watch::Receiver<Leadership>,
@@ -125,7 +127,7 @@ impl Group {
                 (false, true) => MemberRole::Voter,
                 (false, false) => MemberRole::Learner,
             };
-            self.member_status(&metrics, *id, addresses, role)
+            self.member_status(&metrics, *id, addresses, role, leader)
         });
         GroupStatus {
             member: metrics.id,
@@ -145,6 +147,7 @@ impl Group {
         id: MemberId,
         addresses: &MemberAddresses,
         role: MemberRole,
+        leader: Option<MemberId>,
     ) -> MemberStatus {
         let replication = metrics.replication.as_ref();
         let matched_index = replication.and_then(|known| known.get(&id)).and_then(|matched| matched.index());
@@ -155,7 +158,23 @@ impl Group {
             next(metrics.last_log_index).saturating_sub(next(matched_index))
         });
         let reachable = replication.map(|_| is_self || last_answer.is_some_and(|ago| ago < self.lease));
-        MemberStatus { id, addresses: addresses.clone(), role, matched_index, lag, last_answer, reachable }
+
+        let heard = self.health.of(id);
+        let offset_ms = heard.as_ref().map(|heard| heard.clock_offset_ms);
+        let leader_offset_ms = leader.and_then(|leader| self.health.of(leader)).map(|heard| heard.clock_offset_ms);
+        let report = heard.map(|heard| heard.report);
+        MemberStatus {
+            id,
+            addresses: addresses.clone(),
+            role,
+            matched_index,
+            lag,
+            last_answer,
+            reachable,
+            storage_problem: report.as_ref().and_then(|report| report.storage_problem.clone()),
+            clock_skew_ms: offset_ms.zip(leader_offset_ms).map(|(member, leader)| member.saturating_sub(leader)),
+            unreachable_members: report.map(|report| report.unreachable_members).unwrap_or_default(),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use millrace_metadata_core::{Applied, Command, MetadataState, Response};
 use millrace_types::{LeaderEpoch, ProtocolVersion, VersionRange};
@@ -180,6 +181,15 @@ impl MetadataHandle {
     /// Returns the status of the group, as this member sees it.
     pub fn status(&self) -> GroupStatus {
         self.group.status()
+    }
+
+    /// Records the outcome of a probe of the shared storage: `None` if it succeeded or was only throttled. Call it every
+    /// few seconds, on every member.
+    ///
+    /// A leader whose probes keep failing hands over to a member whose probes keep succeeding. A member is no such
+    /// successor before its first call, or 15 s after its last.
+    pub fn set_storage_problem(&self, problem: Option<String>) {
+        self.group.health.note_probe(Instant::now(), problem);
     }
 
     /// Returns why the group cannot count on this member yet, so that no other member should be restarted.

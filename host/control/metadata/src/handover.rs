@@ -1,9 +1,11 @@
-//! A leader that is about to end hands over, so that the group does not wait for an election timeout.
+//! A leader hands over, so that the group does not wait for an election timeout. It does so when its process is about to
+//! end, or when it cannot reach the storage (`health_checks.rs`).
 //!
-//! The leader gives up its lease for good, and waits until a voter has its whole log. It then releases the voters from
-//! their promises, and asks that voter to stand. The election is an ordinary one: if a step fails, the released voters
-//! elect somebody by themselves.
+//! The leader gives up the lease of its tenure, and waits until a voter has its whole log. It then releases the voters
+//! from their promises, and asks that voter to stand. The election is an ordinary one: if a step fails, the released
+//! voters elect somebody by themselves.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
@@ -11,19 +13,24 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::group::Group;
 use crate::leadership::Leadership;
-use crate::peers::Peers;
 use crate::types::{MemberId, Members, Metrics};
 use crate::voter::Voter;
 
-/// Makes this member stand no more. If it leads, hands over and returns the new leader. Takes at most one election
-/// timeout: by then the others act by themselves.
-pub(crate) async fn run(group: Group, voter: Voter, peers: Peers) -> Option<MemberId> {
+/// Makes this member stand no more. If it leads, hands over and returns the new leader.
+pub(crate) async fn leave(group: Group, voter: Voter) -> Option<MemberId> {
     voter.is_leaving.store(true, Ordering::Release);
+    let with_storage = group.members().into_keys().filter(|id| !group.health.lacks_storage(*id)).collect();
+    run(&group, &voter, &with_storage).await
+}
+
+/// If this member leads, hands over and returns the new leader. It chooses one of the `preferred` members, unless none
+/// of them answers. Takes at most one election timeout: by then the others act by themselves.
+pub(crate) async fn run(group: &Group, voter: &Voter, preferred: &BTreeSet<MemberId>) -> Option<MemberId> {
     if !group.acks.has_lease() {
         return None;
     }
     let began = Instant::now();
-    let handed = timeout(voter.timing.election_timeout, hand_over(&group, &voter, &peers)).await;
+    let handed = timeout(voter.timing.election_timeout, hand_over(group, voter, preferred)).await;
     match handed.unwrap_or_else(|_| Err("no successor was elected in time".to_owned())) {
         Ok(Some(successor)) => {
             tracing::info!(successor, ms = began.elapsed().as_millis(), "this member has handed over the leadership");
@@ -37,7 +44,8 @@ pub(crate) async fn run(group: Group, voter: Voter, peers: Peers) -> Option<Memb
     }
 }
 
-async fn hand_over(group: &Group, voter: &Voter, peers: &Peers) -> Result<Option<MemberId>, String> {
+async fn hand_over(group: &Group, voter: &Voter, preferred: &BTreeSet<MemberId>) -> Result<Option<MemberId>, String> {
+    let peers = &group.peers;
     let position = voter.promise.position(&group.raft).await?;
     let mut others: Members = position.members;
     others.retain(|id, _| {
@@ -47,14 +55,19 @@ async fn hand_over(group: &Group, voter: &Voter, peers: &Peers) -> Result<Option
     if others.is_empty() || position.vote.leader_id.node_id != voter.member {
         return Ok(None);
     }
+    let mut candidates = others.clone();
+    if candidates.keys().any(|id| preferred.contains(id)) {
+        candidates.retain(|id, _| preferred.contains(id));
+    }
+
     let mut leadership = group.leadership.clone();
-    group.acks.resign();
+    group.acks.resign(position.vote);
     // From then on, proposals are refused and the log stops growing.
     let ended = leadership.wait_for(|leadership| !matches!(leadership, Leadership::Leader { .. })).await.map(drop);
     ended.map_err(|cause| cause.to_string())?;
     let step = voter.timing.election_timeout / 4;
     let successor =
-        choose(group, &others, Instant::now() + step).await.ok_or("another member is already the leader")?;
+        choose(group, &candidates, Instant::now() + step).await.ok_or("another member is already the leader")?;
     let addresses = others.remove(&successor).unwrap_or_default();
 
     voter.release(position.vote, successor).await?;

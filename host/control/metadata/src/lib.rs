@@ -35,6 +35,8 @@ mod founding;
 mod group;
 mod handle;
 mod handover;
+mod health;
+mod health_checks;
 mod last_of_two;
 mod lead;
 mod leadership;
@@ -48,6 +50,7 @@ mod record;
 mod replicas;
 mod seeding;
 mod service;
+mod storage_rule;
 mod store;
 #[cfg(test)]
 mod tests;

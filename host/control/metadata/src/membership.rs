@@ -38,6 +38,12 @@ pub struct MemberStatus {
     pub last_answer: Option<Duration>,
     /// Whether the member answered within the lease. Known to the leader only.
     pub reachable: Option<bool>,
+    /// Why the member's newest probe of the storage has failed; `None` if it succeeded, or the outcome is unknown.
+    pub storage_problem: Option<String>,
+    /// The member's wall clock minus the leader's, corrected for the round trip; `None` if it is unknown.
+    pub clock_skew_ms: Option<i64>,
+    /// The members that do not answer this member's calls; empty if that is unknown.
+    pub unreachable_members: Vec<MemberId>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,6 +21,7 @@ use crate::error::MetadataError;
 use crate::founding::Founder;
 use crate::group::Group;
 use crate::handle::MetadataHandle;
+use crate::health::Health;
 use crate::leadership::Leadership;
 use crate::log_storage::LogStorage;
 use crate::machine::{Machine, Snapshots};
@@ -34,7 +35,7 @@ use crate::replicas::{Replica, Roster};
 use crate::store::{Loaded, Store};
 use crate::types::{MemberId, Raft};
 use crate::voter::Voter;
-use crate::{batcher, erasing, handover, last_of_two, lead, seeding};
+use crate::{batcher, erasing, handover, health_checks, last_of_two, lead, seeding};
 
 /// Number of Raft threads. With two, one can block while the other responds.
 const THREADS: usize = 2;
@@ -151,7 +152,7 @@ impl MetadataService {
     /// another voter. Returns the new leader in that case. Takes at most one election timeout.
     pub async fn hand_over(&self) -> Option<MemberId> {
         let Started { group, voter, .. } = &self.started;
-        group.runtime.spawn(handover::run(group.clone(), voter.clone(), group.peers.clone())).await.ok().flatten()
+        group.runtime.spawn(handover::leave(group.clone(), voter.clone())).await.ok().flatten()
     }
 
     /// Closes the file and returns once another process can open it. Blocks for the last write. Proposals in the queue
@@ -318,13 +319,15 @@ impl Starting {
         tokio::spawn(bound_log(raft.clone(), snapshots, appended));
         let member = options.member;
         let is_leaving = Arc::default();
-        let voter = Voter { member, raft: raft.clone(), acks: Arc::clone(&acks), promise, timing, is_leaving };
+        let health = Arc::new(Health::new(member));
+        let voter = Voter { member, raft: raft.clone(), acks: Arc::clone(&acks), promise, health, timing, is_leaving };
         tokio::spawn(Candidate { voter: voter.clone(), peers: peers.clone(), admission: Arc::clone(&admission) }.run());
         let roster = Roster::new(raft.clone(), Arc::clone(&acks), timing.election_timeout);
         let group = Group {
             raft: raft.clone(),
             runtime: Handle::current(),
             acks,
+            health: Arc::clone(&voter.health),
             peers: peers.clone(),
             fault: fault.clone(),
             leadership: leadership.clone(),
@@ -344,6 +347,7 @@ impl Starting {
         let (proposals, queue) = mpsc::channel(QUEUE_COMMANDS_MAX);
         tokio::spawn(batcher::run(group.clone(), queue));
         tokio::spawn(seeding::run(group.clone(), peers.clone(), blank_members));
+        tokio::spawn(health_checks::run(group.clone(), voter.clone(), state.clone()));
         if let (Formation::Bootstrap(list), true) = (options.formation, options.follows_peers) {
             let (group, peers, roster) = (group.clone(), peers.clone(), Arc::clone(&roster));
             let restore_marker = crate::backup::restore_marker(&options.path);

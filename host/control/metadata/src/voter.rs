@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicBool;
 use openraft::raft::{VoteRequest, VoteResponse};
 
 use crate::acks::Acks;
+use crate::health::Health;
 use crate::options::Timing;
 use crate::promise::{Position, Promise};
 use crate::types::{MemberId, Raft, Vote};
@@ -20,6 +21,7 @@ pub(crate) struct Voter {
     pub(crate) raft: Raft,
     pub(crate) acks: Arc<Acks>,
     pub(crate) promise: Arc<Promise>,
+    pub(crate) health: Arc<Health>,
     pub(crate) timing: Timing,
     /// Whether the process is about to end. It still votes, but no longer stands.
     pub(crate) is_leaving: Arc<AtomicBool>,

@@ -274,7 +274,7 @@ async fn services(
         monitoring,
         runtime,
     });
-    tokio::spawn(super::cluster_version::raise(jobs.clone()));
+    super::cluster_version::start(&jobs).await;
 
     let services = Arc::new(Services::new(jobs, streams, files, readers));
     housekeeping::start(&services);
@@ -321,6 +321,9 @@ mod tests {
             lag: None,
             last_answer: None,
             reachable: None,
+            storage_problem: None,
+            clock_skew_ms: None,
+            unreachable_members: Vec::new(),
         });
         GroupStatus {
             member: 1,

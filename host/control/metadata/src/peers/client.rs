@@ -23,6 +23,7 @@ use super::messages::{Answer, Request, decode, encode_request};
 use super::{CallError, Transport};
 use crate::acks::Acks;
 use crate::admission::{Standing, Ticket};
+use crate::health::HealthReport;
 use crate::types::{Announcement, LogId, MemberAddresses, MemberId, Members, RaftTypes, Vote};
 
 /// Time limit for a call in the background.
@@ -71,6 +72,14 @@ impl Peers {
     pub(crate) async fn versions_of(&self, target: MemberId, addresses: &MemberAddresses) -> Option<VersionRange> {
         match self.ask(target, addresses, &Request::Versions).await {
             Ok(Answer::Versions(versions)) => Some(versions),
+            _ => None,
+        }
+    }
+
+    /// Asks a member for its health.
+    pub(crate) async fn health_of(&self, target: MemberId, addresses: &MemberAddresses) -> Option<HealthReport> {
+        match self.ask(target, addresses, &Request::Health).await {
+            Ok(Answer::Health(report)) => Some(report),
             _ => None,
         }
     }

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::{Standing, Ticket};
+use crate::health::HealthReport;
 use crate::types::{Announcement, MemberId, Members, RaftTypes, Vote};
 
 /// The beginning of every request. It is postcard and never changes, so that every release can refuse every other.
@@ -51,6 +52,8 @@ pub(super) enum Request {
     },
     /// Tells the leader the caller's list of peers, and asks whether the caller has its place in the group.
     Announce(Announcement),
+    /// Asks for the member's health. Sent from protocol version 18 on.
+    Health,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -65,6 +68,7 @@ pub(super) enum Answer {
     Versions(VersionRange),
     /// The answer to a pre-vote, a release or an announcement.
     Agreed(bool),
+    Health(HealthReport),
 }
 
 pub(super) fn encode_request(versions: VersionRange, target: MemberId, request: &Request) -> Result<Vec<u8>, String> {

@@ -49,6 +49,7 @@ impl PeerServer {
         }
         match (decode(rest)?, self.admission.blank()) {
             (Request::Versions, _) => Ok(Answer::Versions(self.versions)),
+            (Request::Health, _) => Ok(Answer::Health(self.voter.health.own_report())),
             (Request::Standing(initial), _) => self.standing(&initial).await.map(Answer::Standing),
             (Request::Seed(ticket, request), Some(own)) if ticket == own => self.install(request).await,
             (Request::Seed(..), _) => Err("it has restarted, or has data already".to_owned()),
