@@ -12,6 +12,7 @@ from http import HTTPStatus
 from seed_client import NO_RESPONSE, REQUEST_TIMEOUT_S, RETRY_PAUSE_S, Client, Response
 from seed_journal import Journal
 from seed_plan import DURATION_S, Change, ChangeKind
+from seed_watch import POLL_TIMEOUT_S
 from suite import PATIENCE_S
 
 INPUT = "in"
@@ -58,6 +59,7 @@ class Owner:
         self.succeeded: dict[int, Version] = {}
         self.may_run_now: set[Version] = set()
         self.may_have_run: set[Version] = set()
+        self.last_outcome_is_unknown = False
         # A request without a response may still be on its way, and take effect after a later one.
         self.unanswered: set[Version] = set()
 
@@ -120,10 +122,20 @@ class Owner:
         return Request(f"/deployments/{self.name}", f"multipart/form-data; boundary={BOUNDARY}", body, version)
 
     def attempt(self, change: Change, request: Request) -> Outcome:
+        may_join = self.last_outcome_is_unknown and self.may_be_changing()
+
         path, headers = f"{request.path}?max-wait={MAX_WAIT_S}s", {"Content-Type": request.content_type}
         response = self.client.ask("POST", path, request.body, headers, MAX_WAIT_S + REQUEST_TIMEOUT_S)
 
+        # A request that joins a change also gets this action, if the change has already stopped the old job.
+        was_accepted = response.status in (HTTPStatus.OK, HTTPStatus.ACCEPTED)
+        if was_accepted and response.json()["action"] == "resume" and not may_join:
+            self.journal.fail(f"{self.name} had stopped, and only the request to {change} has started it again")
+
         outcome = self.outcome_of(change, response)
+        if outcome != Outcome.NOT_ACCEPTED:
+            self.last_outcome_is_unknown = outcome == Outcome.UNKNOWN
+
         # The client has noted temporary errors already, and an election causes dozens of them.
         if not response.is_temporary():
             self.journal.note(self.name, f"the request {outcome.value}: {response}")
@@ -138,10 +150,11 @@ class Owner:
             self.may_have_run.add(request.target)
         return outcome
 
-    def outcome_of(self, change: Change, response: Response) -> Outcome:
-        if response.status in (HTTPStatus.OK, HTTPStatus.ACCEPTED) and response.json()["action"] == "resume":
-            self.journal.fail(f"{self.name} had stopped, and only the request to {change} has started it again")
+    def may_be_changing(self) -> bool:
+        response = self.client.ask("GET", f"/deployments/{self.name}", timeout_s=POLL_TIMEOUT_S)
+        return response.status != HTTPStatus.OK or response.json()["status"] == "changing"
 
+    def outcome_of(self, change: Change, response: Response) -> Outcome:
         if response.status == HTTPStatus.OK:
             return Outcome.SUCCEEDED
         if response.status == HTTPStatus.ACCEPTED:

@@ -100,13 +100,15 @@ def plan_of(seed: int) -> Plan:
     chance = random.Random(seed)
     faults = choose_faults(chance)
 
-    times = []
+    # Each fault interrupts the changes of two deployments, and another change follows it.
+    turns = []
     for fault in faults:
-        times.append(fault.at_s - chance.uniform(*HEAD_START_S))
-        times.append(fault.at_s + chance.uniform(*CHANGE_AFTER_FAULT_S))
+        for name in chance.sample(DEPLOYMENTS, 2):
+            turns.append((fault.at_s - chance.uniform(*HEAD_START_S), name))
+        turns.append((fault.at_s + chance.uniform(*CHANGE_AFTER_FAULT_S), chance.choice(DEPLOYMENTS)))
 
     first = Change(0, ChangeKind.CREATE, DEPLOYMENTS[0], chance.randint(1, PARALLELISM_MAX))
-    changes = choose_changes(chance, first, sorted(at_s for at_s in times if at_s < DURATION_S))
+    changes = choose_changes(chance, first, sorted((at_s, name) for at_s, name in turns if at_s < DURATION_S))
     return Plan(chance.choice(DELAYS_MS), first, faults, changes)
 
 
@@ -132,14 +134,13 @@ def choose_faults(chance: random.Random) -> list[Fault]:
     return faults
 
 
-def choose_changes(chance: random.Random, first: Change, times: list[float]) -> list[Change]:
-    """Returns a change for each time. A deployment is created first, and rolled back only once it has two versions."""
+def choose_changes(chance: random.Random, first: Change, turns: list[tuple[float, str]]) -> list[Change]:
+    """Returns a change for each time and deployment. A deployment is created first, and rolled back only once it has two versions."""
     # The parallelism of each version, if all changes succeed. A rescale has to choose another than the last.
     histories = {first.deployment: [first.parallelism]}
     changes = []
 
-    for at_s in times:
-        name = chance.choice(DEPLOYMENTS)
+    for at_s, name in turns:
         history = histories.setdefault(name, [])
 
         if not history:
