@@ -141,6 +141,10 @@ impl Acks {
         inner.end();
     }
 
+    pub(crate) fn has_resigned(&self, vote: Vote) -> bool {
+        self.lock().resigned == Some(vote)
+    }
+
     /// Ends the lease, since this member does not lead.
     pub(crate) fn end(&self) {
         self.lock().end();

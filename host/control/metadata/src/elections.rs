@@ -21,7 +21,6 @@ use tokio::time::Instant;
 use crate::admission::Admission;
 use crate::peers::Peers;
 use crate::promise::Position;
-use crate::types::MemberId;
 use crate::voter::Voter;
 
 /// How long the only voter waits for its own vote to reach the disk, before it stands again.
@@ -69,7 +68,7 @@ impl Candidate {
     /// Returns when this member should stand unless it hears of a leader; `None` if it must not.
     fn due(&self, position: &Position, patience: Duration) -> Option<Instant> {
         let Voter { member, promise, health, is_leaving, .. } = &self.voter;
-        let votes = position.voters.iter().any(|set| set.contains(member));
+        let votes = position.is_voter(*member);
         let is_out = self.admission.blank().is_some() || is_leaving.load(Ordering::Acquire);
         if position.role == ServerState::Leader || !votes || is_out {
             return None;
@@ -90,21 +89,16 @@ impl Candidate {
     async fn would_win(&self, position: &Position) -> bool {
         let Voter { member, timing, .. } = &self.voter;
         let request = &VoteRequest::new(position.vote, position.last_entry);
-        let is_asked = |id: &MemberId| id != member && position.voters.iter().any(|set| set.contains(id));
         let mut answers = FuturesUnordered::new();
-        for (id, addresses) in position.members.iter().filter(|(id, _)| is_asked(id)) {
-            answers.push(async move { (*id, self.peers.pre_vote(*id, addresses, request.clone()).await) });
+        for (id, addresses) in position.other_voters(*member) {
+            answers.push(async move { (id, self.peers.pre_vote(id, addresses, request.clone()).await) });
         }
         let mut agreed = BTreeSet::from([*member]);
         let deadline = Instant::now() + timing.election_timeout / 2;
-        while !is_quorum(&position.voters, &agreed) {
+        while !position.is_quorum(&agreed) {
             let Ok(Some((id, answer))) = tokio::time::timeout_at(deadline, answers.next()).await else { return false };
             agreed.extend(answer.is_ok_and(|agrees| agrees).then_some(id));
         }
         true
     }
-}
-
-fn is_quorum(voters: &[BTreeSet<MemberId>], agreed: &BTreeSet<MemberId>) -> bool {
-    voters.iter().all(|set| 2 * set.intersection(agreed).count() > set.len())
 }

@@ -14,7 +14,8 @@
 //!   [`MetadataService::fatal`] returns the cause, and the process ends with it.
 //! - A member with an empty file neither votes nor counts towards a quorum until it has the group's state.
 //! - [`MetadataHandle::leadership`] and the [`Lease`] end a leader's tenure before a successor can act.
-//! - A member raises its term only if a quorum has lost the leader too.
+//! - A member raises its term only if a quorum has lost the leader too, or to end its own tenure.
+//! - A majority whose members reach each other gets a leader, whatever happens to the other links.
 //! - A command that is proposed in an epoch is refused once a later epoch has begun.
 //! - Soon after a tenant's removal, each running member replaces its file with one that has none of the tenant's data.
 //! - Log, queue, messages and snapshots have limits. Entries leave the log only when a snapshot on disk includes them.
@@ -50,6 +51,7 @@ mod record;
 mod replicas;
 mod seeding;
 mod service;
+mod stepping_down;
 mod storage_rule;
 mod store;
 #[cfg(test)]

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use crate::disk::WeakDisk;
 use crate::store::Write;
-use crate::types::{LogId, MemberId, Members, Raft, Vote};
+use crate::types::{LogId, MemberAddresses, MemberId, Members, Raft, Vote};
 
 /// No member has this id. A vote for it begins a term in which the member is still free to vote.
 const NOBODY: MemberId = 0;
@@ -36,6 +36,21 @@ pub(crate) struct Position {
     /// Two sets while the members change. A quorum is a majority of each.
     pub(crate) voters: Vec<BTreeSet<MemberId>>,
     pub(crate) members: Members,
+}
+
+impl Position {
+    pub(crate) fn is_voter(&self, member: MemberId) -> bool {
+        self.voters.iter().any(|set| set.contains(&member))
+    }
+
+    pub(crate) fn other_voters(&self, own: MemberId) -> Vec<(MemberId, &MemberAddresses)> {
+        let members = self.members.iter().map(|(id, addresses)| (*id, addresses));
+        members.filter(|(id, _)| *id != own && self.is_voter(*id)).collect()
+    }
+
+    pub(crate) fn is_quorum(&self, members: &BTreeSet<MemberId>) -> bool {
+        self.voters.iter().all(|set| 2 * set.intersection(members).count() > set.len())
+    }
 }
 
 /// The promise of one member.
@@ -118,9 +133,14 @@ impl Promise {
     }
 
     /// Ends the promise to the leader with this vote, by moving on to the next term. If this member is that leader, it
-    /// steps down. Has no effect on a member that is in a later term.
+    /// steps down. Has no effect on a member that has a later vote.
     pub(crate) async fn release(&self, raft: &Raft, leader: Vote) -> Result<(), String> {
         let _turn = self.turn().await;
+        // Another leader may have been elected in the same term. The promise to that one holds.
+        if self.position(raft).await?.vote.leader_id > leader.leader_id {
+            return Ok(());
+        }
+
         // openraft has no call for this, but it adopts the term of any append request, as Raft demands. This request
         // follows an entry beyond every log, so it is rejected and has no other effect.
         let vote = Vote::new(leader.leader_id.term.saturating_add(1), NOBODY);

@@ -35,7 +35,7 @@ use crate::replicas::{Replica, Roster};
 use crate::store::{Loaded, Store};
 use crate::types::{MemberId, Raft};
 use crate::voter::Voter;
-use crate::{batcher, erasing, handover, health_checks, last_of_two, lead, seeding};
+use crate::{batcher, erasing, handover, health_checks, last_of_two, lead, seeding, stepping_down};
 
 /// Number of Raft threads. With two, one can block while the other responds.
 const THREADS: usize = 2;
@@ -348,6 +348,7 @@ impl Starting {
         tokio::spawn(batcher::run(group.clone(), queue));
         tokio::spawn(seeding::run(group.clone(), peers.clone(), blank_members));
         tokio::spawn(health_checks::run(group.clone(), voter.clone(), state.clone()));
+        tokio::spawn(stepping_down::run(group.clone(), voter.clone()));
         if let (Formation::Bootstrap(list), true) = (options.formation, options.follows_peers) {
             let (group, peers, roster) = (group.clone(), peers.clone(), Arc::clone(&roster));
             let restore_marker = crate::backup::restore_marker(&options.path);

@@ -25,8 +25,29 @@ pub(super) struct Net {
 struct NetInner {
     members: BTreeMap<MemberId, PeerServer>,
     cut: BTreeSet<(MemberId, MemberId)>,
+    links: BTreeMap<(MemberId, MemberId), Link>,
     delay: Duration,
 }
+
+/// What happens to the calls of one member to another. Calls in the other direction have their own link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Link {
+    Open,
+    /// The call fails at once.
+    Refused,
+    /// The call hangs until the link changes, as it does when packets are dropped.
+    Silent,
+    /// The request arrives, but the call fails.
+    Unanswered,
+    /// Like `Silent`, but only for requests of more than [`NARROW_BYTES_MAX`].
+    Narrow,
+}
+
+/// Enough for a question, but not for a log entry.
+const NARROW_BYTES_MAX: usize = 64;
+
+/// How often a hanging call checks its link.
+const SILENT_LINK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Net {
     /// Partitions the network: from now on only members of the same group reach each other.
@@ -40,7 +61,20 @@ impl Net {
     pub(super) fn heal(&self) {
         let mut inner = self.inner.lock().unwrap();
         inner.cut.clear();
+        inner.links.clear();
         inner.delay = Duration::ZERO;
+    }
+
+    pub(super) fn set_link(&self, from: MemberId, to: MemberId, link: Link) {
+        self.inner.lock().unwrap().links.insert((from, to), link);
+    }
+
+    pub(super) fn links(&self) -> BTreeMap<(MemberId, MemberId), Link> {
+        self.inner.lock().unwrap().links.clone()
+    }
+
+    fn link(&self, from: MemberId, to: MemberId) -> Link {
+        self.inner.lock().unwrap().links.get(&(from, to)).copied().unwrap_or(Link::Open)
     }
 
     pub(super) fn delay(&self, delay: Duration) {
@@ -63,10 +97,21 @@ struct Wire {
 impl Transport for Wire {
     async fn call(&self, target: MemberId, addresses: &MemberAddresses, request: Bytes) -> Result<Bytes, CallError> {
         let lost = || CallError::new(target, addresses, "the network is cut");
+        let hangs = |link| link == Link::Silent || (link == Link::Narrow && request.len() > NARROW_BYTES_MAX);
+        while hangs(self.net.link(self.from, target)) {
+            tokio::time::sleep(SILENT_LINK_INTERVAL).await;
+        }
+        if self.net.link(self.from, target) == Link::Refused {
+            return Err(lost());
+        }
+
         let is_there = addresses.rpc == self::addresses(target).rpc;
         let (server, delay) = self.net.route(self.from, target).filter(|_| is_there).ok_or_else(lost)?;
         tokio::time::sleep(delay).await;
         let answer = server.answer(&request).await;
+        if !matches!(self.net.link(self.from, target), Link::Open | Link::Narrow) {
+            return Err(lost());
+        }
         // The response is lost if the reverse route is down.
         self.net.route(target, self.from).map(|_| answer).ok_or_else(lost)
     }

@@ -8,6 +8,7 @@ use millrace_metadata_core::Command;
 use super::blank::{commit, read};
 use super::cluster::Cluster;
 use super::{history, timing, until};
+use crate::types::Vote;
 use crate::{Formation, Leadership, MemberId, MetadataOptions, Timing};
 
 fn restart_with(cluster: &mut Cluster, member: MemberId, timeout_ms: u64) {
@@ -72,6 +73,16 @@ async fn a_leader_hands_over_without_an_election_timeout() {
             cluster.restart(old);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_release_by_an_earlier_leader_of_the_same_term_ends_no_promise() {
+    let cluster = Cluster::of(&[2, 3, 4], Timing::default());
+    let (leader, handle, _) = cluster.leader().await;
+    let follower = if leader == 2 { 3 } else { 2 };
+    let voter = cluster.running[&follower].service.endpoint().server.voter;
+    voter.release(Vote::new_committed(handle.status().term, 1), leader).await.unwrap();
+    assert!(voter.promise.binds(&voter.promise.position(&voter.raft).await.unwrap()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
