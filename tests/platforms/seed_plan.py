@@ -33,7 +33,7 @@ class FaultKind(Enum):
 
 
 # A leader hands over after 20 s without storage, and requests to S3 are retried for 60 s. Outages end on both sides of these.
-OUTAGES_S = (3, 10, 10, 30, 30, 70)
+OUTAGES_S = (3, 10, 30, 30, 70, 70)
 # The heartbeat's timeout lies between these.
 CUTS_S = (1.5, 4, 8)
 
