@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "only tests use it")]
 
+mod bucket;
+
 use std::sync::{Arc, Mutex};
 
 use millrace_connector_api::{AccessPolicy, Endpoints, Secrets};
@@ -9,6 +11,8 @@ use rustls::ServerConfig;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
+
+pub use bucket::{Bucket, BucketRequest, Trouble};
 
 /// A server that stores its requests, and a folder of secrets for its clients.
 pub struct Server {

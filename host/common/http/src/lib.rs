@@ -11,6 +11,7 @@ mod public;
 mod relay;
 pub mod s3;
 mod tls;
+pub mod transfer;
 mod verifier;
 
 use std::error::Error;

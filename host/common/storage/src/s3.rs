@@ -2,51 +2,42 @@
 //!
 //! Invariants:
 //! - No write replaces other content. A put uses `PutMode::Create`. `object_store` has no such mode for multipart
-//!   uploads, so [`CreateOnly`] adds `If-None-Match: *` to the request that completes them.
-//! - No request waits or is retried forever. A process has at most [`REQUESTS_MAX`] requests in progress.
+//!   uploads, so `transport.rs` adds `If-None-Match: *` to the request that completes them.
+//! - No request waits or is retried forever. [`Requests`] limits how many a process has in progress.
+//! - A repeated write may arrive once more at any later time, unless it uses [`put_under_new_names`].
 //! - Credentials never appear in `Debug` output, errors or logs.
 //! - The options take precedence, and the environment fills in the rest. Credentials from the two sources are never
 //!   mixed.
 
+mod credentials;
+mod new_names;
+mod transport;
+
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
-use async_trait::async_trait;
-use http::header::{HeaderValue, IF_NONE_MATCH};
-use http::{Method, StatusCode};
-use millrace_http::s3::{
-    CONTENT_MD5, Checksums, bucket_region, content_md5, needs_path_style, parse_url, wrong_region_advice,
-};
-use millrace_http::{Proxies, SetupError, Tls};
-use millrace_types::parse_duration_ms;
+use millrace_http::s3::{KeySource, Keys, METADATA_ENDPOINT, Role, needs_path_style, parse_url};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
-};
-use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, RetryConfig};
+use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 use reqwest::Url;
-use reqwest::redirect::Policy;
-use tokio::sync::Semaphore;
 
-/// Timeout of one request, including its body. A body is a bundle, or at most 8 MiB of a checkpoint file.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+use self::credentials::Credentials;
+use self::transport::Connector;
 
-/// Maximum time to open a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) use new_names::put_under_new_names;
+pub(crate) use transport::Requests;
 
-/// Maximum number of retries after a transient server error or a failed connection.
-const RETRIES_MAX: usize = 100;
+/// Maximum number of times that a large download is resumed.
+const RESUMPTIONS_MAX: usize = 100;
 
 /// Default time limit for all retries of a request.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Maximum pause between retries.
+/// Maximum pause before a download is resumed.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-
-/// Maximum number of concurrent requests of a process; others wait. A request counts until its response headers arrive.
-const REQUESTS_MAX: usize = 64;
 
 /// Access to S3. As in Amazon's own tools, unset options come from the environment: `AWS_REGION`, `AWS_ENDPOINT_URL_S3`
 /// and `AWS_ENDPOINT_URL`. Credentials come from `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`,
@@ -78,15 +69,20 @@ impl S3Options {
     /// Returns a client of a bucket. Sends no request yet.
     pub(crate) fn client(&self, bucket: &str, requests: &Requests) -> Result<AmazonS3, object_store::Error> {
         let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
-        let builder = self.builder(bucket, std::env::vars_os().filter_map(text));
-        let bucket_host = check_url(&builder, bucket)
-            .map_err(|reason| object_store::Error::Generic { store: "S3", source: reason.into() })?;
+        let environment: BTreeMap<String, String> = std::env::vars_os().filter_map(text).collect();
+        let builder = self.builder(bucket, environment.clone());
+        let invalid = |reason: String| object_store::Error::Generic { store: "S3", source: reason.into() };
+        let bucket_host = check_url(&builder, bucket).map_err(invalid)?;
 
-        let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
         let retry_timeout = self.retry_timeout.unwrap_or(RETRY_TIMEOUT);
-        let retry = RetryConfig { backoff, max_retries: RETRIES_MAX, retry_timeout };
-        let connector = CreateOnlyConnector { requests: requests.clone(), bucket_host };
-        builder.with_retry(retry).with_http_connector(connector).build()
+        let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
+        let retry = RetryConfig { backoff, max_retries: RESUMPTIONS_MAX, retry_timeout };
+
+        let credentials = credentials_of(&builder, &environment, retry_timeout).map_err(invalid)?;
+        let provider = Arc::new(credentials.clone());
+        let region = region_of(&builder);
+        let connector = Connector { requests: requests.clone(), credentials, region, retry_timeout, bucket_host };
+        builder.with_credentials(provider).with_retry(retry).with_http_connector(connector).build()
     }
 
     /// Configures a client from the options, and from these environment variables where options are unset.
@@ -131,11 +127,40 @@ impl S3Options {
     }
 }
 
+fn region_of(builder: &AmazonS3Builder) -> String {
+    builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned())
+}
+
+/// Returns the configured keys, or else the role of the machine or pod.
+fn credentials_of(
+    builder: &AmazonS3Builder,
+    environment: &BTreeMap<String, String>,
+    retry_timeout: Duration,
+) -> Result<Credentials, String> {
+    // A value that was taken from a file often ends with a line break.
+    let value = |key| builder.get_config_value(&key).map(|value| value.trim_end_matches(['\r', '\n']).to_owned());
+    match (value(Key::AccessKeyId), value(Key::SecretAccessKey)) {
+        (Some(id), Some(secret)) => {
+            let keys = Keys { id, secret, token: value(Key::Token) };
+            Ok(Credentials::Fixed(Arc::new(keys.checked()?)))
+        }
+        (None, None) => {
+            let source = KeySource::from_variables(|name| match name {
+                "AWS_REGION" => Some(region_of(builder)),
+                METADATA_ENDPOINT => value(Key::MetadataEndpoint).or_else(|| environment.get(name).cloned()),
+                _ => environment.get(name).cloned(),
+            });
+            Role::new(source, retry_timeout).map(Credentials::Role).map_err(|error| error.to_string())
+        }
+        _ => Err("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither".to_owned()),
+    }
+}
+
 /// Rejects a URL on which `object_store` would panic. Returns the host if it is the bucket's name in front of an endpoint.
 fn check_url(builder: &AmazonS3Builder, bucket: &str) -> Result<Option<String>, String> {
     let is_in_host = builder.get_config_value(&Key::VirtualHostedStyleRequest).is_some_and(|value| value == "true");
     let endpoint = builder.get_config_value(&Key::Endpoint);
-    let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned());
+    let region = region_of(builder);
     let text = match &endpoint {
         Some(endpoint) => endpoint.clone(),
         None if is_in_host => format!("https://{bucket}.s3.{region}.amazonaws.com"),
@@ -169,145 +194,6 @@ fn is_credential_key(key: &Key) -> bool {
             | Key::ContainerCredentialsFullUri
             | Key::ContainerAuthorizationTokenFile
     )
-}
-
-/// Limits the requests of all clients of a process to [`REQUESTS_MAX`]. Clones share the limit.
-#[derive(Debug, Clone)]
-pub(crate) struct Requests {
-    permits: Arc<Semaphore>,
-    /// When S3 last asked for fewer requests.
-    throttled_at: Arc<Mutex<Option<Instant>>>,
-}
-
-impl Default for Requests {
-    fn default() -> Self {
-        Self { permits: Arc::new(Semaphore::new(REQUESTS_MAX)), throttled_at: Arc::default() }
-    }
-}
-
-impl Requests {
-    pub(crate) fn was_throttled_within(&self, period: Duration) -> bool {
-        let throttled_at = self.throttled_at.lock().unwrap_or_else(PoisonError::into_inner);
-        throttled_at.is_some_and(|at| at.elapsed() <= period)
-    }
-
-    /// Passes a response on, and remembers whether it asks for fewer requests.
-    async fn note_throttling(&self, response: HttpResponse) -> Result<HttpResponse, HttpError> {
-        let status = response.status();
-        if !matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
-            return Ok(response);
-        }
-
-        let (head, body) = response.into_parts();
-        let body = body.bytes().await?;
-        if status == StatusCode::TOO_MANY_REQUESTS || String::from_utf8_lossy(&body).contains("<Code>SlowDown<") {
-            *self.throttled_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-        }
-        Ok(HttpResponse::from_parts(head, body.into()))
-    }
-}
-
-#[derive(Debug)]
-struct CreateOnlyConnector {
-    requests: Requests,
-    bucket_host: Option<String>,
-}
-
-impl HttpConnector for CreateOnlyConnector {
-    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let failed = |error: SetupError| object_store::Error::Generic { store: "S3", source: error.into() };
-        let inner = HttpClient::new(http_client(options).map_err(failed)?);
-        Ok(HttpClient::new(CreateOnly {
-            inner,
-            requests: self.requests.clone(),
-            bucket_host: self.bucket_host.clone(),
-            checksums: Checksums::default(),
-        }))
-    }
-}
-
-/// Returns a client for the bucket or for a source of credentials. `object_store` chooses for each whether plain HTTP is
-/// allowed, and asks for a short wait for the machine's metadata service, which exists only in a cloud.
-fn http_client(options: &ClientOptions) -> Result<reqwest::Client, SetupError> {
-    let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|allows| allows == "true");
-    let wait = options.get_config_value(&ClientConfigKey::ConnectTimeout);
-    let wait = wait.and_then(|wait| parse_duration_ms(&wait).ok()).map_or(CONNECT_TIMEOUT, Duration::from_millis);
-    let builder = millrace_http::client(Tls::default(), &Proxies::from_environment())?
-        .user_agent(concat!("millrace/", env!("CARGO_PKG_VERSION")))
-        .redirect(Policy::default())
-        .https_only(!allows_http)
-        .connect_timeout(wait.min(CONNECT_TIMEOUT))
-        .timeout(REQUEST_TIMEOUT);
-    Ok(builder.build()?)
-}
-
-/// Completes a multipart upload only if the object does not exist yet. The added header is not signed, which the
-/// protocol allows.
-#[derive(Debug)]
-struct CreateOnly {
-    inner: HttpClient,
-    requests: Requests,
-    /// `BUCKET.HOST` of a custom endpoint. Most self-hosted servers have no such DNS name.
-    bucket_host: Option<String>,
-    checksums: Checksums,
-}
-
-impl CreateOnly {
-    async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        if !self.checksums.is_required(request.method()) {
-            let response = self.inner.execute(request.clone()).await?;
-            if !self.checksums.learn(request.method(), response.status()) {
-                return Ok(response);
-            }
-        }
-
-        let checksum = HeaderValue::try_from(content_md5(request.body().clone()).await);
-        let checksum = checksum.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
-        request.headers_mut().insert(CONTENT_MD5, checksum);
-        self.inner.execute(request).await
-    }
-}
-
-#[async_trait]
-impl HttpService for CreateOnly {
-    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        if ends_upload(&request) {
-            request.headers_mut().insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
-        }
-        // The semaphore is never closed; if it were, no request would have to wait.
-        let _permit = self.requests.permits.acquire().await.ok();
-        let bucket_host = self.bucket_host.as_deref().filter(|host| request.uri().host() == Some(*host));
-        let response = self.send(request).await.map_err(|error| match bucket_host {
-            Some(host) if error.kind() == HttpErrorKind::Connect => suggest_path_style(&error, host),
-            _ => error,
-        })?;
-        let response = self.requests.note_throttling(response).await?;
-
-        // `object_store` would report this redirect without its headers.
-        match bucket_region(&response) {
-            Some(region) if response.status() == StatusCode::MOVED_PERMANENTLY => {
-                Err(HttpError::new_boxed(HttpErrorKind::Unknown, wrong_region_advice(region).into()))
-            }
-            _ => Ok(response),
-        }
-    }
-}
-
-fn suggest_path_style(error: &HttpError, host: &str) -> HttpError {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-
-    let message = format!(
-        "cannot connect to {host}: {cause}; if the server has no host name for each bucket, set s3.path.style.access=true"
-    );
-    HttpError::new_boxed(error.kind(), message.into())
-}
-
-fn ends_upload(request: &HttpRequest) -> bool {
-    let query = request.uri().query().unwrap_or_default();
-    request.method() == Method::POST && query.split('&').any(|part| part.starts_with("uploadId="))
 }
 
 #[cfg(test)]

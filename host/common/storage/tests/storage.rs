@@ -15,7 +15,11 @@ mod hostile;
 mod lost_answers;
 #[path = "storage/manifests.rs"]
 mod manifests;
+#[path = "storage/roles.rs"]
+mod roles;
 #[path = "storage/sources.rs"]
 mod sources;
 #[path = "storage/support.rs"]
 mod support;
+#[path = "storage/troubles.rs"]
+mod troubles;

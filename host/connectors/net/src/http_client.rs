@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use http::header::RETRY_AFTER;
 use http::{HeaderMap, Request, Response, StatusCode};
 use millrace_connector_api::{AccessPolicy, ConnectorError};
+use millrace_http::transfer::{self, Patience, Repeatable, Unanswered};
 use millrace_http::{Proxies, explain};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::Mutex;
@@ -27,6 +28,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an unused connection is kept.
 const IDLE_CONNECTION: Duration = Duration::from_secs(30);
+
+const PROXY_REFUSAL: &str = "the proxy requires credentials (407)";
 
 /// A client of one service. Its requests share connections.
 pub struct HttpClient {
@@ -94,6 +97,33 @@ impl HttpClient {
         if current == headers { Ok(response) } else { self.exchange(&client, &url, request, &current).await }
     }
 
+    /// Sends a request once, without the configured headers, and waits for as long as it makes progress.
+    ///
+    /// # Errors
+    /// If the origin is not allowed, or a certificate cannot be used.
+    pub async fn transfer(
+        &self,
+        request: &Repeatable,
+        patience: Patience,
+    ) -> Result<Result<Response<Bytes>, Unanswered>, ConnectorError> {
+        self.policy.endpoints.check_url(&request.uri().to_string())?;
+        let (client, _) = self.prepare(SECRETS_CACHED_FOR).await?;
+        let exchange = async {
+            let response = transfer::send(&client, request, patience).await?;
+            if response.status() == StatusCode::PROXY_AUTHENTICATION_REQUIRED {
+                return Err(Unanswered::NotConnected(PROXY_REFUSAL.to_owned()));
+            }
+            transfer::read(response, self.bytes_max).await
+        };
+
+        let outcome = exchange.await;
+        if matches!(outcome, Err(Unanswered::Stalled(_))) {
+            // The idle connections may be just as dead.
+            *self.prepared.lock().await = None;
+        }
+        Ok(outcome)
+    }
+
     async fn exchange(
         &self,
         client: &reqwest::Client,
@@ -109,7 +139,7 @@ impl HttpClient {
         let failed = |error: reqwest::Error| NoResponse::Unreached(explain(&error));
         let mut arriving = builder.send().await.map_err(failed)?;
         if arriving.status() == StatusCode::PROXY_AUTHENTICATION_REQUIRED {
-            return Err(NoResponse::Unreached("the proxy requires credentials (407)".to_owned()));
+            return Err(NoResponse::Unreached(PROXY_REFUSAL.to_owned()));
         }
         let mut body = BytesMut::new();
         while let Some(chunk) = arriving.chunk().await.map_err(failed)? {

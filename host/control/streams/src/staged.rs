@@ -63,12 +63,20 @@ impl Stream {
                 "a part of a stream is too long, or does not end with a line feed".to_owned(),
             ));
         }
-        let part = StagedPart { writer, number, copy: rand::random() };
         let checksum = Bytes::copy_from_slice(&xxh3_64(&lines).to_le_bytes());
         let bytes = stored_bytes((lines.len() + checksum.len()) as u64);
         let _reserved = self.owner.reserve(bytes)?;
         let _turn = self.owner.writes.acquire().await;
-        self.store.write_once(&path(STAGED, &part), vec![lines.clone(), checksum]).await?;
+
+        // A late write would bring a committed part back, so each attempt has its own copy. No checkpoint names an
+        // abandoned one. It is deleted with the other leftovers of its job.
+        let mut part = StagedPart { writer, number, copy: 0 };
+        let next_copy = || {
+            part.copy = rand::random();
+            path(STAGED, &part)
+        };
+        self.store.write_under_new_name(next_copy, vec![lines.clone(), checksum]).await?;
+
         self.lock().staged_cache.offer(part, &lines);
         self.lock().staged.insert(part, bytes);
         self.recharge();

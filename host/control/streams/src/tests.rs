@@ -1,6 +1,7 @@
 //! Streams against a list of records, with several writers that know nothing of each other, as two leaders would be.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod late_writes;
 mod merging;
 
 use std::sync::atomic::{AtomicU64, Ordering};

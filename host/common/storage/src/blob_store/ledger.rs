@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::path::Path;
-use object_store::{ObjectStoreExt, PutPayload};
+use object_store::{ObjectStoreExt, PutMode, PutPayload};
 
 use super::{BlobStore, StorageError};
+use crate::s3::put_under_new_names;
 use crate::write_counter::count_write;
 
 /// No tenant's name begins with '_'.
@@ -40,7 +41,7 @@ impl BlobStore {
         }
     }
 
-    /// Writes or replaces a file of the ledger, atomically and durably.
+    /// Writes a file of the ledger whose content never changes, atomically and durably.
     ///
     /// # Errors
     /// [`StorageError::Write`].
@@ -49,6 +50,26 @@ impl BlobStore {
         count_write();
         let written = self.store.put(&path, PutPayload::from_bytes(bytes)).await;
         written.map(drop).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+    }
+
+    /// Writes or replaces a file of the ledger, atomically and durably. `next_name` is called before each attempt. A
+    /// failed attempt may still arrive and replace newer content, so its name must never be used again.
+    ///
+    /// # Errors
+    /// [`StorageError::Write`].
+    pub async fn replace_in_ledger(
+        &self,
+        mut next_name: impl FnMut() -> String,
+        bytes: Bytes,
+    ) -> Result<(), StorageError> {
+        let mut blob = String::new();
+        let next_key = || {
+            let (path, full_name) = self.ledger_file(&next_name());
+            blob = full_name;
+            Ok(path)
+        };
+        let written = put_under_new_names(self.store.as_ref(), PutMode::Overwrite, bytes.into(), next_key).await;
+        written.map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
     }
 
     /// Deletes a file of the ledger. A missing file is not an error.

@@ -11,12 +11,13 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use millrace_types::Timestamp;
-use object_store::{Error, GetOptions, GetRange, ObjectStoreExt, PutPayload};
+use object_store::{Error, GetOptions, GetRange, ObjectStoreExt, PutMode, PutPayload};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::create::Found;
 use super::path::StorePath;
 use super::{CheckpointStore, CheckpointStoreError};
+use crate::s3::put_under_new_names;
 use crate::write_counter::count_write;
 
 /// The beginning of the name of a local file while it is written.
@@ -84,6 +85,32 @@ impl CheckpointStore {
                 Err(CheckpointStoreError::write(self.name_of(&path), cause))
             }
         }
+    }
+
+    /// Writes a file whose absence will mean something, so that no late request may bring it back after its deletion.
+    /// `next_path` is called before each attempt, and returns a path that was never used. On success, the file has the
+    /// last one. Files with the earlier paths may appear at any time.
+    ///
+    /// # Errors
+    /// As [`CheckpointStore::write`].
+    pub async fn write_under_new_name(
+        &self,
+        mut next_path: impl FnMut() -> String,
+        chunks: Vec<Bytes>,
+    ) -> Result<(), CheckpointStoreError> {
+        if self.is_local() {
+            return self.write_once(&next_path(), chunks).await;
+        }
+
+        let mut path = String::new();
+        let next_key = || {
+            path = next_path();
+            Ok(self
+                .key(&StorePath::parse(&path).map_err(|error| Error::Generic { store: "S3", source: error.into() })?))
+        };
+        let payload = PutPayload::from_iter(chunks);
+        let written = put_under_new_names(self.store.as_ref(), PutMode::Create, payload, next_key).await;
+        written.map_err(|cause| CheckpointStoreError::write(self.full_name(&path), cause))
     }
 
     /// Deletes what [`Self::write_once`] has left in a local folder when its process was killed.

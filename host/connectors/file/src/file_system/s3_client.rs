@@ -1,19 +1,16 @@
-//! Sends requests to a bucket. The library only signs them: its own paths cannot have every key that S3 allows.
+//! Sends requests to a bucket. The paths of `object_store` cannot have every key that S3 allows.
 //!
 //! Invariant: every request goes through the connectors' HTTP client, which checks its origin and follows no redirect.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, Response, StatusCode};
 use millrace_connector_api::{AccessPolicy, ConnectorError};
-use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
+use millrace_connector_net::http_client::{HttpClient, escaped};
 use millrace_connector_net::http_headers::Headers;
-use millrace_http::s3::{
-    CONTENT_MD5, Checksums, bucket_region, content_md5, needs_path_style, parse_url, wrong_region_advice,
-};
-use millrace_types::Backoff;
-use object_store::client::HttpRequestBody;
+use millrace_http::s3::{Retries, Server, Setback, bucket_region, needs_path_style, parse_url, wrong_region_advice};
+use millrace_http::transfer::{Repeatable, Unanswered};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -25,11 +22,7 @@ use super::s3_response::is_success;
 /// Maximum length of a response, in bytes.
 pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Time limit of one request, including its body.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The retries after a failed connection or a transient error. The task fails after that time.
-const BACKOFF: Backoff = Backoff::from_ms(100, 5_000);
+/// How long a request is repeated after failed connections and transient errors. The task fails after that time.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum length of the server's words in an error, in characters.
@@ -48,7 +41,7 @@ pub struct Client {
     /// Whether the URL has the bucket in front of a custom endpoint. Most self-hosted servers have no such DNS name.
     has_bucket_host: bool,
     region: String,
-    checksums: Checksums,
+    server: Server,
     key: Key,
     http: HttpClient,
     runtime: Handle,
@@ -87,6 +80,13 @@ struct Complaint {
     region: Option<String>,
 }
 
+/// The outcome of one attempt.
+struct Outcome {
+    answer: Result<Response<Bytes>, Unanswered>,
+    /// Set if another attempt may succeed.
+    setback: Option<Setback>,
+}
+
 pub fn escaped_key(key: &str) -> String {
     key.split('/').map(escaped).collect::<Vec<_>>().join("/")
 }
@@ -122,7 +122,7 @@ impl Client {
             url,
             has_bucket_host: !path_style && !is_amazon,
             region: options.region().to_owned(),
-            checksums: Checksums::default(),
+            server: Server::default(),
             key,
             http,
             runtime,
@@ -150,61 +150,76 @@ impl Client {
 
     /// Sends a request until it gets a final answer. Each may be repeated: at worst that begins an unused upload.
     pub fn send(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, Box<Refusal>>, ConnectorError> {
-        let (began, mut backoff, mut is_first) = (Instant::now(), BACKOFF, true);
-        loop {
-            // A request that hangs takes all the time.
-            let may_hang = std::mem::take(&mut is_first);
-            let has_time = || may_hang || began.elapsed() < RETRY_TIMEOUT;
-            let has_checksum = self.checksums.is_required(&request.method);
-            match self.runtime.block_on(self.attempt(request, has_checksum))? {
-                Ok(response) if is_success(&request.method, request.key, &response) => return Ok(Ok(response)),
-                Ok(response) if !has_checksum && self.checksums.learn(&request.method, response.status()) => continue,
-                Ok(response) => {
-                    let Complaint { code, mut message, region } =
-                        quick_xml::de::from_reader(&response.body()[..]).unwrap_or_default();
-                    let status = response.status();
-                    let is_from_gateway = status.is_success() && code.is_empty();
-                    if is_from_gateway {
-                        message = "but the response is not that of an S3 server".into();
-                    }
+        let mut built = self.build(request)?;
+        let mut retries = Retries::new(RETRY_TIMEOUT);
+        let answer = loop {
+            let Outcome { answer, setback } = self.runtime.block_on(self.attempt(request, &mut built, &retries))?;
+            let Some(pause) = setback.and_then(|setback| retries.pause_after(setback)) else { break answer };
 
-                    let region = bucket_region(&response).or(region.as_deref()).filter(|region| *region != self.region);
-                    if let Some(region) = region
-                        && (status.is_redirection() || status == StatusCode::BAD_REQUEST)
-                    {
-                        message = format!("{message} ({})", wrong_region_advice(region));
-                    }
-
-                    let is_transient = is_from_gateway
-                        || status.is_server_error()
-                        || matches!(status.as_u16(), 408 | 429)
-                        || matches!(code.as_str(), "InternalError" | "SlowDown" | "RequestTimeout");
-                    if !is_transient || !has_time() {
-                        let mut error = self.failed(request, format!("{status} {code} {message}").trim_end());
-
-                        // Bad credentials have other codes. The answer to a HEAD request has none.
-                        if status == StatusCode::FORBIDDEN && matches!(code.as_str(), "AccessDenied" | "") {
-                            error = ConnectorError::Denied { message: error.to_string(), remedy: REMEDY };
-                        }
-                        return Ok(Err(Box::new(Refusal { status, code, error })));
-                    }
-                }
-                Err(NoResponse::Unreached(_)) if has_time() => {}
-                Err(error @ NoResponse::Unreached(_)) if self.has_bucket_host => {
-                    return Err(self.failed(request, &format!("{error}; {PATH_STYLE_ADVICE}")));
-                }
-                Err(error) => return Err(self.failed(request, &error.to_string())),
-            }
             // The pause also ends with the runtime.
-            self.runtime.block_on(async { tokio::time::sleep(backoff.pause()).await });
+            self.runtime.block_on(async { tokio::time::sleep(pause).await });
+        };
+
+        match answer {
+            Ok(response) if is_success(&request.method, request.key, &response) => Ok(Ok(response)),
+            Ok(response) => Ok(Err(Box::new(self.refusal(request, &response)))),
+            Err(error @ Unanswered::NotConnected(_)) if self.has_bucket_host => {
+                Err(self.failed(request, &format!("{error}; {PATH_STYLE_ADVICE}")))
+            }
+            Err(error) => Err(self.failed(request, &error.to_string())),
         }
     }
 
+    /// Sends a request once, with the current keys and time.
     async fn attempt(
         &self,
         request: &Request<'_>,
-        has_checksum: bool,
-    ) -> Result<Result<Response<Bytes>, NoResponse>, ConnectorError> {
+        built: &mut Repeatable,
+        retries: &Retries,
+    ) -> Result<Outcome, ConnectorError> {
+        let keys = self.key.get().await?;
+        let attempt = self.server.prepare(built, keys.as_deref(), &self.region, retries);
+        let attempt = attempt.map_err(|error| self.failed(request, &error.to_string()))?;
+        let answer = self.http.transfer(built, attempt.patience).await?;
+
+        let setback = match &answer {
+            Ok(response) => {
+                let is_from_gateway = response.status().is_success()
+                    && !is_success(&request.method, request.key, response)
+                    && complaint_of(response).code.is_empty();
+                self.server.judge(built, &attempt, response).or(is_from_gateway.then_some(Setback::Failed))
+            }
+            Err(unanswered) => Setback::of_unanswered(unanswered),
+        };
+        if setback == Some(Setback::Outdated) {
+            self.key.renew_soon().await;
+        }
+        Ok(Outcome { answer, setback })
+    }
+
+    fn refusal(&self, request: &Request<'_>, response: &Response<Bytes>) -> Refusal {
+        let Complaint { code, mut message, region } = complaint_of(response);
+        let status = response.status();
+        if status.is_success() && code.is_empty() {
+            message = "but the response is not that of an S3 server".into();
+        }
+
+        let region = bucket_region(response).or(region.as_deref()).filter(|region| *region != self.region);
+        if let Some(region) = region
+            && (status.is_redirection() || status == StatusCode::BAD_REQUEST)
+        {
+            message = format!("{message} ({})", wrong_region_advice(region));
+        }
+
+        // Bad credentials have other codes. The answer to a HEAD request has none.
+        let mut error = self.failed(request, format!("{status} {code} {message}").trim_end());
+        if status == StatusCode::FORBIDDEN && matches!(code.as_str(), "AccessDenied" | "") {
+            error = ConnectorError::Denied { message: error.to_string(), remedy: REMEDY };
+        }
+        Refusal { status, code, error }
+    }
+
+    fn build(&self, request: &Request<'_>) -> Result<Repeatable, ConnectorError> {
         let Request { method, key, query, headers, body, .. } = request;
         let query: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let (slash, mark) = (if key.is_empty() { "" } else { "/" }, if query.is_empty() { "" } else { "?" });
@@ -213,12 +228,11 @@ impl Client {
         if matches!(*method, Method::PUT | Method::POST) {
             builder = builder.header(http::header::CONTENT_LENGTH, body.len());
         }
-        if has_checksum {
-            let checksum = content_md5(HttpRequestBody::from(body.clone())).await;
-            builder = builder.header(CONTENT_MD5, checksum);
-        }
         let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
-        let unsigned = builder.body(body.clone()).map_err(|error| self.failed(request, &error.to_string()))?;
-        Ok(self.http.send_within(Ok(self.key.sign("s3", unsigned).await?), REQUEST_TIMEOUT).await)
+        builder.body(vec![body.clone()]).map_err(|error| self.failed(request, &error.to_string()))
     }
+}
+
+fn complaint_of(response: &Response<Bytes>) -> Complaint {
+    quick_xml::de::from_reader(&response.body()[..]).unwrap_or_default()
 }

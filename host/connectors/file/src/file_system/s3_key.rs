@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Request;
 use millrace_connector_api::{AccessPolicy, ConnectorError, Origin, SecretName, Secrets};
+use millrace_http::s3::{KeySource, Keys, Role};
 use millrace_types::ROLE_SCHEME;
-use object_store::RetryConfig;
-use object_store::aws::{AmazonS3Builder, AwsAuthorizer, AwsCredential, AwsCredentialProvider};
+use object_store::aws::{AwsAuthorizer, AwsCredential};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -23,40 +23,20 @@ const CACHED_FOR: Duration = Duration::from_secs(5);
 /// How long the service that has the role's keys may be unavailable.
 const ROLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Say where a pod or a machine gets the keys of its role. Each is a variable, and the library's name for it.
-const ROLE_VARIABLES: [(&str, &str); 9] = [
-    ("AWS_REGION", "region"),
-    ("AWS_WEB_IDENTITY_TOKEN_FILE", "web_identity_token_file"),
-    ("AWS_ROLE_ARN", "role_arn"),
-    ("AWS_ROLE_SESSION_NAME", "role_session_name"),
-    ("AWS_ENDPOINT_URL_STS", "endpoint_url_sts"),
-    ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "aws_container_credentials_relative_uri"),
-    ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "aws_container_credentials_full_uri"),
-    ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "aws_container_authorization_token_file"),
-    ("AWS_EC2_METADATA_SERVICE_ENDPOINT", "metadata_endpoint"),
-];
-
 pub struct Key {
     options: S3Options,
     secrets: Secrets,
-    cached: Mutex<Option<(Instant, Arc<AwsCredential>)>>,
+    cached: Mutex<Option<(Instant, Arc<Keys>)>>,
 }
 
 /// All jobs of the process share it, and with it the temporary keys until they expire.
-fn role() -> Result<&'static AwsCredentialProvider, String> {
-    static ROLE: OnceLock<Result<AwsCredentialProvider, String>> = OnceLock::new();
-    let provider = ROLE.get_or_init(|| {
-        millrace_http::install_crypto();
-        let retry = RetryConfig { retry_timeout: ROLE_TIMEOUT, ..RetryConfig::default() };
-        let mut builder = AmazonS3Builder::new().with_bucket_name("unused").with_retry(retry);
-        for (variable, name) in ROLE_VARIABLES {
-            if let (Ok(value), Ok(key)) = (std::env::var(variable), name.parse()) {
-                builder = builder.with_config(key, value.trim_end_matches('/'));
-            }
-        }
-        builder.build().map(|client| Arc::clone(client.credentials())).map_err(|error| error.to_string())
+fn role() -> Result<&'static Role, String> {
+    static ROLE: OnceLock<Result<Role, String>> = OnceLock::new();
+    let role = ROLE.get_or_init(|| {
+        let source = KeySource::from_variables(|name| std::env::var(name).ok());
+        Role::new(source, ROLE_TIMEOUT).map_err(|error| error.to_string())
     });
-    provider.as_ref().map_err(String::clone)
+    role.as_ref().map_err(String::clone)
 }
 
 impl Key {
@@ -82,9 +62,12 @@ impl Key {
         Ok(Some(value))
     }
 
-    /// Signs a request to a service of AWS with SigV4, unless requests are anonymous.
+    /// Signs a request to a catalog of AWS with SigV4, unless requests are anonymous.
     pub async fn sign(&self, service: &str, request: Request<Bytes>) -> Result<Request<Bytes>, ConnectorError> {
-        let Some(key) = self.get().await? else { return Ok(request) };
+        let Some(keys) = self.get().await? else { return Ok(request) };
+        let Keys { id, secret, token } = Keys::clone(&keys);
+        let key = AwsCredential { key_id: id, secret_key: secret, token };
+
         let body = request.body().clone();
         let mut signed = request.map(Into::into);
         let signature = AwsAuthorizer::new(&key, service, self.options.region()).try_authorize(&mut signed, None);
@@ -95,12 +78,21 @@ impl Key {
         Ok(signed.map(|_| body))
     }
 
+    /// Looks for newer keys at their next use, because a server has called them expired.
+    pub(super) async fn renew_soon(&self) {
+        if !self.options.role {
+            *self.cached.lock().await = None;
+        } else if let Ok(role) = role() {
+            role.renew_soon();
+        }
+    }
+
     /// Returns `None` if requests are anonymous.
-    async fn get(&self) -> Result<Option<Arc<AwsCredential>>, ConnectorError> {
+    pub(super) async fn get(&self) -> Result<Option<Arc<Keys>>, ConnectorError> {
         if self.options.role {
-            let key = async { role()?.get_credential().await.map_err(|error| error.to_string()) };
-            return key.await.map(Some).map_err(|reason| ConnectorError::Service {
-                message: format!("cannot obtain credentials for an IAM role: {reason}"),
+            let key = async { role()?.keys().await };
+            return key.await.map(Some).map_err(|message| ConnectorError::Service {
+                message,
                 remedy: "assign an IAM role to the machines or pods of the JobManagers and TaskManagers, or set \
                          s3.access-key and s3.secret-key",
             });
@@ -109,13 +101,10 @@ impl Key {
         if let Some((_, key)) = cached.as_ref().filter(|(read_at, _)| read_at.elapsed() < CACHED_FOR) {
             return Ok(Some(Arc::clone(key)));
         }
-        let Some(key_id) = self.secret(self.options.access_key.as_ref()).await? else { return Ok(None) };
-        let secret_key = self.secret(self.options.secret_key.as_ref()).await?.unwrap_or_default();
-        let key = Arc::new(AwsCredential {
-            key_id,
-            secret_key,
-            token: self.secret(self.options.session_token.as_ref()).await?,
-        });
+        let Some(id) = self.secret(self.options.access_key.as_ref()).await? else { return Ok(None) };
+        let secret = self.secret(self.options.secret_key.as_ref()).await?.unwrap_or_default();
+        let token = self.secret(self.options.session_token.as_ref()).await?;
+        let key = Arc::new(Keys { id, secret, token });
         *cached = Some((Instant::now(), Arc::clone(&key)));
         Ok(Some(key))
     }

@@ -140,7 +140,8 @@ fn check_published(file: &Staged, marker: &str, systems: &FileSystems) -> Result
             file.path
         ),
         remedy: "restore an earlier checkpoint or savepoint to write the rows again, and lengthen the bucket's \
-                 AbortIncompleteMultipartUpload rule. To continue without the rows, delete the marker",
+                 AbortIncompleteMultipartUpload rule. To continue without the rows, or if the file was published and \
+                 later moved, delete the marker",
     })
 }
 

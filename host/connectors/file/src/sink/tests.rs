@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod checkpointed;
+mod in_s3;
 mod order;
 mod savepoints;
 
