@@ -159,7 +159,7 @@ async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> 
         );
     }
     let epoch = ledger.listing.next_era();
-    let name = Name { epoch, kind: Kind::Restored(ledger.listing.founded) };
+    let name = Name { epoch, kind: Kind::Restored(ledger.listing.founded), copy: 0 };
     blobs.write_ledger(&name.to_string(), Bytes::new()).await?;
     catching_up::run(own, blobs, ledger).await?;
     Ok(epoch)

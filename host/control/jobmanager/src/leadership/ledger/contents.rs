@@ -31,7 +31,7 @@ pub(super) struct JobEntry {
 
 impl JobEntry {
     pub(super) fn graphs_name(&self) -> Option<Name> {
-        self.graphs.map(|(epoch, hash)| Name { epoch, kind: Kind::Graphs(self.record.submission.id, hash) })
+        self.graphs.map(|(epoch, hash)| Name { epoch, kind: Kind::Graphs(self.record.submission.id, hash), copy: 0 })
     }
 }
 

@@ -19,6 +19,8 @@ pub(super) fn era(epoch: LeaderEpoch) -> u64 {
 pub(super) struct Name {
     pub(super) epoch: LeaderEpoch,
     pub(super) kind: Kind,
+    /// Grows after a failed write, which may still arrive under the old name. Release 0.6 sees only copy 0.
+    pub(super) copy: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +39,10 @@ pub(super) enum Kind {
 
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.", self.epoch.0)?;
+        match self.copy {
+            0 => write!(f, "{}.", self.epoch.0)?,
+            copy => write!(f, "{}-{copy}.", self.epoch.0)?,
+        }
         match &self.kind {
             Kind::Begun => f.write_str("epoch.begun"),
             Kind::Restored(founded) => write!(f, "restored.{founded}"),
@@ -61,6 +66,7 @@ impl Name {
     /// Returns `None` for a file that this release does not know.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (epoch, rest) = text.split_once('.')?;
+        let (epoch, copy) = epoch.split_once('-').unwrap_or((epoch, "0"));
         let kind = match rest.split_once('.')? {
             ("epoch", "begun") => Kind::Begun,
             ("restored", founded) => Kind::Restored(founded.parse().ok()?),
@@ -73,7 +79,7 @@ impl Name {
             ("streams", tenant) => Kind::Streams(TenantId::new(tenant).ok()?),
             _ => return None,
         };
-        Some(Self { epoch: LeaderEpoch(epoch.parse().ok()?), kind })
+        Some(Self { epoch: LeaderEpoch(epoch.parse().ok()?), kind, copy: copy.parse().ok()? })
     }
 }
 
@@ -122,6 +128,8 @@ mod tests {
         let job = JobId::from_bytes([1; 16]);
         let texts = [
             format!("7.job.{job}"),
+            format!("7-2.job.{job}"),
+            format!("7-10.job.{job}"),
             format!("7.graphs.{job}.99"),
             "1000000001.epoch.begun".to_owned(),
             "2000000000.restored.0".to_owned(),
@@ -129,7 +137,7 @@ mod tests {
         ];
         let names: BTreeSet<Name> = texts.iter().filter_map(|text| Name::parse(text)).collect();
         assert_eq!(names.iter().map(Name::to_string).collect::<Vec<_>>(), texts);
-        for (epoch, files) in [(3, 4), (2_000_000_005, 4), (1_000_000_002, 1)] {
+        for (epoch, files) in [(3, 6), (2_000_000_005, 6), (1_000_000_002, 1)] {
             let listing = Listing::of(LeaderEpoch(epoch), names.clone());
             assert_eq!((listing.names.len(), listing.next_era()), (files, LeaderEpoch(3_000_000_000)));
         }

@@ -1,7 +1,7 @@
 //! Keeps the ledger equal to the leader's state. Each pass looks only at the tenants that have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +21,17 @@ use crate::storage_writes::StorageWrites;
 /// Pause after a failed pass.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// Maximum number of failed writes whose files this leader deletes. The next leader finds the others.
+const ABANDONED_MAX: usize = 10_000;
+
+/// The writes that have failed, and may still arrive.
+#[derive(Default)]
+struct Abandoned {
+    /// Greater than the copy in all of their names.
+    next_copy: u64,
+    names: Vec<Name>,
+}
+
 pub(super) struct Writer {
     epoch: LeaderEpoch,
     blobs: BlobStore,
@@ -39,6 +50,7 @@ pub(super) struct Writer {
     tenants: Newest<TenantId, TenantEntry>,
     /// The records that the ledger is known to match. A changed record is a new allocation.
     matched: BTreeMap<JobId, Arc<JobRecord>>,
+    abandoned: Mutex<Abandoned>,
 }
 
 impl Writer {
@@ -63,6 +75,7 @@ impl Writer {
             jobs,
             tenants,
             matched: BTreeMap::new(),
+            abandoned: Mutex::default(),
         }
     }
 
@@ -186,7 +199,7 @@ impl Writer {
         let name = match known {
             Some((name, known)) if *known == entry => name.clone(),
             _ if record.status.is_terminal() => self.put(Kind::Ended(job), &entry).await?,
-            _ => self.put(Kind::Job(job), &entry).await?,
+            _ => self.replace(Kind::Job(job), &entry).await?,
         };
         Ok((Arc::clone(record), name, entry))
     }
@@ -252,7 +265,7 @@ impl Writer {
         tenant: TenantId,
         entry: TenantEntry,
     ) -> Result<(TenantId, Name, TenantEntry), String> {
-        let writing = self.put(Kind::Streams(tenant.clone()), &entry);
+        let writing = self.replace(Kind::Streams(tenant.clone()), &entry);
         // Adding a tenant is the cluster's cost. So is the default tenant's entry, which changes with every other tenant.
         let is_unused = entry.streams.is_empty() && entry.bundles.is_empty();
         let name = if is_unused || tenant == TenantId::default_tenant() {
@@ -269,6 +282,9 @@ impl Writer {
             self.put(Kind::Begun, &()).await?;
             self.has_begun = true;
         }
+
+        let abandoned = std::mem::take(&mut self.abandoned().names);
+        self.to_check.extend(abandoned);
 
         // The next pass may be waiting. It deletes the rest.
         let mut obsolete = Vec::new();
@@ -311,8 +327,42 @@ impl Writer {
         }
     }
 
+    fn abandoned(&self) -> MutexGuard<'_, Abandoned> {
+        self.abandoned.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes sure that no later write uses the name of one that has failed.
+    fn abandon(&self, name: Name) {
+        let mut abandoned = self.abandoned();
+        abandoned.next_copy = abandoned.next_copy.max(name.copy + 1);
+        if abandoned.names.len() < ABANDONED_MAX {
+            abandoned.names.push(name);
+        }
+    }
+
+    /// Writes a file whose contents change. A late write must not turn it back.
+    async fn replace(&self, kind: Kind, contents: &impl Serialize) -> Result<Name, String> {
+        let bytes = Bytes::from(millrace_metadata::seal(contents)?);
+        let mut name = Name { epoch: self.epoch, kind, copy: 0 };
+        let mut is_first = true;
+        let next_name = || {
+            if !std::mem::take(&mut is_first) {
+                self.abandon(name.clone());
+            }
+            name.copy = self.abandoned().next_copy;
+            name.to_string()
+        };
+
+        if let Err(error) = self.blobs.replace_in_ledger(next_name, bytes).await {
+            self.abandon(name);
+            return Err(error.to_string());
+        }
+        Ok(name)
+    }
+
+    /// Writes a file whose contents never change.
     async fn put(&self, kind: Kind, contents: &impl Serialize) -> Result<Name, String> {
-        let name = Name { epoch: self.epoch, kind };
+        let name = Name { epoch: self.epoch, kind, copy: 0 };
         let bytes = Bytes::from(millrace_metadata::seal(contents)?);
         self.blobs.write_ledger(&name.to_string(), bytes).await.map_err(|error| error.to_string())?;
         Ok(name)
