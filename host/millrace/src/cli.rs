@@ -290,7 +290,8 @@ A JobManager that starts its own TaskManagers, with two slots each:
 Three JobManagers for high availability, on separate machines with a shared directory:
   millrace jobmanager --id 1 --peers 1=jm-1:6123,2=jm-2:6123,3=jm-3:6123 --rpc 0.0.0.0:6123 \\
     --listen 0.0.0.0:8081 -D high-availability.storageDir=/shared/millrace
-  millrace taskmanager --jobmanager jm-1:6123,jm-2:6123,jm-3:6123")]
+  millrace taskmanager --jobmanager jm-1:6123,jm-2:6123,jm-3:6123 --listen 0.0.0.0:6121 \\
+    --advertise tm-1 -D high-availability.storageDir=/shared/millrace")]
 pub(crate) struct JobManager {
     #[command(flatten)]
     pub(crate) common: JobManagerArgs,
@@ -321,8 +322,13 @@ pub(crate) struct TaskManager {
     #[arg(long)]
     pub(crate) slots: Option<u32>,
     /// The address for data exchange, which other TaskManagers must be able to reach. Port 0 picks a free port.
+    /// Defaults to 127.0.0.1:0, which works only on a single machine.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
+    /// The address at which other TaskManagers reach this one, if it differs from --listen: with 0.0.0.0, NAT or a
+    /// mapped port.
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub(crate) advertise: Option<String>,
     /// The directory for logs and compiled code; several TaskManagers may share it.
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,

@@ -1,6 +1,7 @@
 //! The roles that a process can have, one per file, and their shared code.
 
 pub(crate) mod application;
+mod data_address;
 mod folder;
 pub(crate) mod jobmanager;
 mod kubernetes;

@@ -21,6 +21,7 @@ pub(crate) const RPC_ADDRESS: &str = "jobmanager.rpc.address";
 pub(crate) const RPC_PORT: &str = "jobmanager.rpc.port";
 pub(crate) const DATA_ADDRESS: &str = "taskmanager.host";
 pub(crate) const DATA_PORT: &str = "taskmanager.data.port";
+pub(crate) const ADVERTISED_ADDRESS: &str = "taskmanager.advertised-address";
 pub(crate) const RESOURCE_ID: &str = "taskmanager.resource-id";
 pub(crate) const REGISTRATION_TIMEOUT: &str = "taskmanager.registration.timeout";
 pub(crate) const DRAIN_TIMEOUT: &str = "taskmanager.drain.timeout";
@@ -132,6 +133,12 @@ const PROCESS_OPTIONS: &[Setting<()>] = &[
         checks::TEXT,
     ),
     Setting::new(DATA_PORT, "0", "TaskManager port for data exchange; 0 selects a free port", checks::COUNT),
+    Setting::new(
+        ADVERTISED_ADDRESS,
+        "",
+        "HOST or HOST:PORT at which other TaskManagers reach this one; defaults to the address that it listens on",
+        checks::TEXT,
+    ),
     Setting::new(
         RESOURCE_ID,
         "",

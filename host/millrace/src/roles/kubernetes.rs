@@ -9,7 +9,7 @@ use crate::roles::{machine, members};
 
 /// The beginnings of options that TaskManagers do not read, or that belong to one process. Passing them on would replace
 /// all TaskManagers whenever one changes.
-const NOT_INHERITED: [&str; 16] = [
+const NOT_INHERITED: [&str; 17] = [
     "high-availability.raft.",
     "jobmanager.",
     "kubernetes.",
@@ -20,6 +20,7 @@ const NOT_INHERITED: [&str; 16] = [
     "security.authentication.",
     "security.oidc.",
     "security.ssl.rest.",
+    config::ADVERTISED_ADDRESS,
     config::DATA_ADDRESS,
     config::DATA_DIR,
     config::RESOURCE_ID,

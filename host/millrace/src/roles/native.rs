@@ -14,7 +14,8 @@ use crate::config::{self, Configuration};
 use crate::roles::{kubernetes, machine, members};
 
 /// Options that a TaskManager does not inherit: those specific to a process, and the addresses of JobManagers.
-const NOT_INHERITED: [&str; 8] = [
+const NOT_INHERITED: [&str; 9] = [
+    config::ADVERTISED_ADDRESS,
     config::DATA_DIR,
     config::DATA_PORT,
     config::RESOURCE_ID,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use millrace_connector_api::AccessPolicy;
-use millrace_taskmanager::{DataPlaneOptions, DrainOptions, RemoteOptions, StopRequest, serve};
+use millrace_taskmanager::{DataPlaneOptions, DrainOptions, RemoteOptions, StopRequest, TaskManagerHandle, serve};
 use millrace_types::{CrashPoint, TaskManagerId};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -12,7 +12,7 @@ use crate::cli;
 use crate::config::{self, Configuration};
 use crate::progress::{plural, println_stdout};
 use crate::roles::folder::{self, OwnFolder};
-use crate::roles::{block_on, machine, sandbox, setup};
+use crate::roles::{block_on, data_address, machine, sandbox, setup};
 use crate::versions::VERSIONS;
 
 /// Time limit of one attempt to connect to the JobManager.
@@ -26,6 +26,9 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
     }
     let data = options.listen.as_deref();
     machine::set_address(&mut configuration, "--listen", data, config::DATA_ADDRESS, config::DATA_PORT)?;
+    if let Some(address) = &options.advertise {
+        configuration.set(config::ADVERTISED_ADDRESS, address.clone(), "--advertise")?;
+    }
     if let Some(slots) = options.slots {
         configuration.set(config::SLOTS, slots.to_string(), "--slots")?;
     }
@@ -35,9 +38,9 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
     let policy = setup::policy(&configuration, &options.policy, AccessPolicy::none())?;
     let id = TaskManagerId(resource_id(&configuration)?);
     let mut task_manager = setup::task_manager_options(&configuration, id, own.path.clone(), policy)?;
-    let data = machine::address(&configuration, config::DATA_ADDRESS, config::DATA_PORT);
     let tls = configuration.peer_tls()?;
-    task_manager.data = Some(DataPlaneOptions { tls: tls.clone(), ..DataPlaneOptions::new(data) });
+    let data = DataPlaneOptions { tls: tls.clone(), ..data_address::options(&configuration)? };
+    task_manager.data = Some(data.clone());
     task_manager.crash_points = setup::crash_points(options.crash_at, &CrashPoint::OF_TASK_MANAGERS)?;
     let remote = RemoteOptions {
         jobmanagers: machine::job_managers(&configuration)?,
@@ -57,14 +60,27 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
         setup::announce_crash(options.crash_at);
         let sandbox = sandbox::of_task_manager(&configuration, &own.path)?;
         let slots = task_manager.slots;
-        let announce = move |id: &TaskManagerId| {
-            println_stdout(&format!(
-                "Millrace TaskManager {id} is up with {}.",
-                plural(u64::from(slots), "slot", "slots")
-            ));
+        let stated = remote.jobmanagers.clone();
+        let announce = move |handle: &TaskManagerHandle, leader: &str| {
+            let slots = plural(u64::from(slots), "slot", "slots");
+            println_stdout(&format!("Millrace TaskManager {} is up with {slots}.", handle.id()));
+            warn_of_loopback(data.clone(), leader, &stated);
         };
-        Ok(serve(task_manager, remote, sandbox, stop, Box::new(move |handle| announce(handle.id()))).await?)
+        Ok(serve(task_manager, remote, sandbox, stop, Box::new(announce)).await?)
     })
+}
+
+/// Warns if the leader, or a member that may lead later, is on a machine that cannot reach the data port.
+fn warn_of_loopback(data: DataPlaneOptions, leader: &str, stated: &[String]) {
+    let mut job_managers = vec![leader.to_owned()];
+    job_managers.extend(stated.iter().filter(|address| !address.starts_with('@')).cloned());
+
+    // A slow name server must not delay heartbeats.
+    tokio::task::spawn_blocking(move || {
+        if let Some(warning) = data_address::loopback_warning(&data, &job_managers) {
+            tracing::warn!("{warning}");
+        }
+    });
 }
 
 /// Returns a future that completes when the process is told to end. SIGTERM drains, and Ctrl-C does not.

@@ -41,8 +41,8 @@ const RETRY_MAX: Duration = Duration::from_secs(2);
 /// Maximum wait between rounds while tasks are running without a leader.
 const RETRY_ORPHANED_MAX: Duration = Duration::from_millis(100);
 
-/// Called with the handle each time the TaskManager registers under a new id.
-pub type OnRegistered = Box<dyn Fn(&TaskManagerHandle) + Send + Sync>;
+/// Called with the handle and the leader's address each time the TaskManager registers under a new id.
+pub type OnRegistered = Box<dyn Fn(&TaskManagerHandle, &str) + Send + Sync>;
 
 /// Serves the JobManagers until `stop` completes, and then drains if it says so. The TaskManager registers under ids that
 /// begin with `options.id`.
@@ -74,7 +74,7 @@ pub async fn serve(
         let life = TaskManagerOptions { id, policy, ..options.clone() };
         let handle = TaskManager::start(life, sandbox.clone(), components.clone(), outbound)?;
         tracing::info!(id = %handle.id(), jobmanager = %connection.jobmanager, "connected to the JobManager");
-        on_registered(&handle);
+        on_registered(&handle, &connection.jobmanager);
         let tracker = PresenceTracker::new(|sink| {
             millrace_connector_registry::sink(sink).is_ok_and(|sink| sink.properties().delivery == Delivery::ToClient)
         });

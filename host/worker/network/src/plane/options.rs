@@ -10,6 +10,8 @@ pub struct DataPlaneOptions {
     pub listen: String,
     /// The host at which others reach this TaskManager; defaults to the host in `listen`.
     pub advertised_host: Option<String>,
+    /// The port at which others reach this TaskManager; defaults to the one that it listens on.
+    pub advertised_port: Option<u16>,
     /// Time limit for a connection to identify itself.
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent handshakes. Further connections wait.
@@ -26,6 +28,7 @@ impl DataPlaneOptions {
         Self {
             listen: listen.into(),
             advertised_host: None,
+            advertised_port: None,
             handshake_timeout: Duration::from_secs(5),
             half_open_max: 64,
             connections_max: 1024,
