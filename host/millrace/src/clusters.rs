@@ -22,8 +22,11 @@ const UNKNOWN: [ErrorKind; 3] = [ErrorKind::NotFound, ErrorKind::NotADirectory, 
 /// A saved cluster.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Known {
-    /// The REST addresses of its JobManagers.
+    /// The REST addresses that the user named.
     pub(crate) jobmanager: String,
+    /// The URLs of the group's members at the last login. Empty for a single JobManager, and behind a proxy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) members: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -75,11 +78,18 @@ impl Clusters {
     fn meant(&self, args: &ClusterArgs) -> Result<Known> {
         if let (Some(address), None) = (&args.jobmanager, &args.cluster) {
             // Of several logins at an address, the current one comes first, however it spells the scheme.
-            let bare = |address: &str| address.trim_start_matches("http://").trim_end_matches('/').to_owned();
             let current = self.current.as_ref().and_then(|name| self.clusters.get(name));
-            let current = current.filter(|current| bare(&current.jobmanager) == bare(address));
-            let known = current.or_else(|| self.clusters.values().find(|known| known.jobmanager == *address));
-            return Ok(known.cloned().unwrap_or_else(|| Known::at(address)));
+            let named = current.filter(|current| bare(&current.jobmanager) == bare(address));
+            if let Some(known) = named.or_else(|| self.clusters.values().find(|known| known.jobmanager == *address)) {
+                return Ok(known.clone());
+            }
+
+            // Another member of the current cluster takes the same token.
+            let group = current.filter(|current| current.members.iter().any(|member| bare(member) == bare(address)));
+            return Ok(match group {
+                Some(group) => Known { jobmanager: address.clone(), members: Vec::new(), ..group.clone() },
+                None => Known::at(address),
+            });
         }
         let Some(name) = args.cluster.as_ref().or(self.current.as_ref()) else { return Ok(Known::at(DEFAULT_ADDRESS)) };
         self.clusters.get(name).cloned().ok_or_else(|| {
@@ -95,8 +105,25 @@ impl Clusters {
 
 impl Known {
     fn at(address: &str) -> Self {
-        Self { jobmanager: address.to_owned(), token: None, tenant: None, certificate_authority: None }
+        let jobmanager = address.to_owned();
+        Self { jobmanager, members: Vec::new(), token: None, tenant: None, certificate_authority: None }
     }
+
+    /// Returns the addresses to try, separated by commas: those that the user named, and then the other members.
+    pub(crate) fn addresses(&self) -> String {
+        let mut addresses: Vec<&str> = self.jobmanager.split(',').collect();
+        for member in &self.members {
+            if !addresses.iter().any(|address| bare(address) == bare(member)) {
+                addresses.push(member);
+            }
+        }
+        addresses.join(",")
+    }
+}
+
+/// Returns an address without the parts that make no difference.
+fn bare(address: &str) -> &str {
+    address.trim().trim_start_matches("http://").trim_end_matches('/')
 }
 
 fn path() -> Option<PathBuf> {
@@ -129,9 +156,10 @@ pub(crate) fn client(args: &ClusterArgs, options: &ClientOptions) -> Result<Clie
 }
 
 pub(crate) fn connect(cluster: Known, options: &ClientOptions) -> Result<Client> {
-    let Known { jobmanager, token, tenant, certificate_authority } = cluster;
+    let addresses = cluster.addresses();
+    let Known { token, tenant, certificate_authority, .. } = cluster;
     let options = ClientOptions { token: token.map(Token::new), tenant, certificate_authority, ..options.clone() };
-    Ok(Client::new(&jobmanager, &options)?)
+    Ok(Client::new(&addresses, &options)?)
 }
 
 #[cfg(test)]
@@ -163,5 +191,23 @@ mod tests {
         let error = clusters.meant(&args(None, Some("staging"))).err().unwrap().to_string();
         assert!(error.contains("known clusters: production"), "{error}");
         assert_eq!(Clusters::default().meant(&args(None, None)).unwrap().jobmanager, DEFAULT_ADDRESS);
+    }
+
+    #[test]
+    fn the_other_members_follow_the_named_one_and_share_its_token() {
+        let text = r#"
+            current = "production"
+            [clusters.production]
+            jobmanager = "jm-2:8081"
+            members = ["http://jm-1:8081", "http://jm-2:8081"]
+            token = "mrt_1"
+        "#;
+        let clusters: Clusters = toml::from_str(text).unwrap();
+        let meant = |address| clusters.meant(&args(address, None)).unwrap();
+
+        assert_eq!(meant(None).addresses(), "jm-2:8081,http://jm-1:8081");
+        assert_eq!(meant(Some("jm-1:8081")).addresses(), "jm-1:8081");
+        assert_eq!(meant(Some("jm-1:8081")).token.as_deref(), Some("mrt_1"));
+        assert_eq!(meant(Some("jm-3:8081")).token, None);
     }
 }

@@ -3,6 +3,7 @@
 
 mod backups;
 mod planned;
+mod setup;
 
 use std::path::Path;
 use std::time::Duration;

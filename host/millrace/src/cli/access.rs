@@ -9,9 +9,12 @@ use super::ClusterArgs;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  millrace login production -m jm-1.example:8081,jm-2.example:8081     prompt for a token
-  millrace login                                                       list the saved clusters
-  millrace login staging                                               switch to a saved cluster")]
+  millrace login production -m jm-1.example:8081     prompt for a token
+  millrace login                                     list the saved clusters
+  millrace login staging                             switch to a saved cluster
+
+A login at a JobManager also saves the other members of its group, and commands try them when it is
+down. Log in again after the members have changed. A login at a proxy saves only that address.")]
 pub(crate) struct Login {
     /// A local name to save the cluster under.
     pub(crate) name: Option<String>,
