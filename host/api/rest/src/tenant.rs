@@ -214,10 +214,17 @@ pub(crate) async fn loses_access(state: RestState, by: Principal, token: Option<
 
 /// Returns the token of a request: programs send it in a header, browsers in a cookie.
 pub(crate) fn token_of(headers: &HeaderMap) -> Option<&str> {
-    if let Some(shown) = headers.get(header::AUTHORIZATION) {
-        let (scheme, token) = shown.to_str().ok()?.trim().split_once(' ')?;
-        return scheme.eq_ignore_ascii_case("bearer").then(|| token.trim());
+    // Other schemes are meant for a proxy with its own password, which passes the header on.
+    for shown in headers.get_all(header::AUTHORIZATION) {
+        let (scheme, token) = match shown.to_str().map(str::trim) {
+            Ok(shown) => shown.split_once(' ').unwrap_or((shown, "")),
+            Err(_) => continue,
+        };
+        if scheme.eq_ignore_ascii_case("bearer") {
+            return Some(token.trim()).filter(|token| !token.is_empty());
+        }
     }
+
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|cookies| cookies.to_str().ok());
     let mut pairs = cookies.flat_map(|cookies| cookies.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(name, _)| *name == COOKIE).map(|(_, token)| token)
@@ -407,6 +414,24 @@ mod tests {
             assert_eq!(shown("authorization", other), None, "{other}");
         }
         assert_eq!(shown("cookie", "xmillrace-token=mrt_2"), None);
+    }
+
+    #[test]
+    fn only_a_bearer_header_hides_the_cookie() {
+        let shown = |authorization: &[&str]| {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::COOKIE, "millrace-token=mrt_2".parse().unwrap());
+            for value in authorization {
+                headers.append(header::AUTHORIZATION, value.parse().unwrap());
+            }
+            token_of(&headers).map(str::to_owned)
+        };
+
+        for of_proxy in ["Basic YTpi", "Digest username=\"zoë\"", "Negotiate", ""] {
+            assert_eq!(shown(&[of_proxy]).as_deref(), Some("mrt_2"), "{of_proxy}");
+            assert_eq!(shown(&[of_proxy, "Bearer mrt_1"]).as_deref(), Some("mrt_1"), "{of_proxy}");
+        }
+        assert_eq!(shown(&["Bearer"]), None);
     }
 
     #[test]
