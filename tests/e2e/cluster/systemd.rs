@@ -157,6 +157,15 @@ fn services_are_kept_to_themselves_and_come_back() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn services_wait_for_the_mount_of_the_shared_storage() -> Result<()> {
+    for (name, _, _) in UNITS {
+        let unit = parse(&read(name)?)?;
+        assert_eq!(only(&unit, "Unit", "RequiresMountsFor")?, only(&unit, "Service", "ReadWritePaths")?, "{name}");
+    }
+    Ok(())
+}
+
 /// If systemd is installed, `systemd-analyze` checks the units. Unlike the other tests, it knows every key.
 #[test]
 fn systemd_finds_nothing_wrong() -> Result<()> {
