@@ -99,6 +99,11 @@ async fn the_steps_of_a_large_upload_are_retried() {
 }
 
 #[tokio::test]
+async fn a_large_download_that_stalls_is_resumed() {
+    survive("GET", "/file", Trouble::StallInBody, Bytes::from(vec![7; 1_100_000])).await;
+}
+
+#[tokio::test]
 async fn a_response_may_be_slow_while_it_makes_progress() {
     let (bucket, _, store) = start().await;
     let written = store.write("file", [Bytes::from(vec![7; 10_000])]).await.unwrap();
