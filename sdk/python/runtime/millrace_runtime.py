@@ -45,6 +45,9 @@ from millrace.function_file import application_of
 _ENTRY_MODULES = ("app", "lambda_function")
 """The first of these that exists has the application. The second is AWS Lambda's name."""
 
+_WAS_BUILT = json.dumps({"wasBuilt": None})
+"""Asks whether this instance is to run operators. If so, the cluster has loaded and checked the same files before."""
+
 _FOLDERS = ["/", "/packages"]
 """Where the application's modules and its third-party packages are."""
 
@@ -165,7 +168,8 @@ def _load() -> Application:
     sys.path_importer_cache.clear()
     sys.dont_write_bytecode = True
 
-    if os.path.exists(SOURCE_MARKER):
+    # The check would be a large part of each task's start, and of each wake from a rest.
+    if os.path.exists(SOURCE_MARKER) and not json.loads(services.request(_WAS_BUILT)):
         millrace_imports.check(Path("/"), f"{entry}.py")
 
     return application_of(importlib.import_module(entry))

@@ -39,6 +39,10 @@ const LONG_CALL_SLICES: u32 = 4;
 /// An interpreter gets this multiple of a builder's deadline, because it first compiles the application and its packages.
 const INTERPRETER_DEADLINE_FACTOR: u32 = 6;
 
+/// Tells an interpreter that it loads in order to run operators. The builder has loaded the same code before, so the
+/// interpreter need not check it again. The services component has the same text.
+const OPERATOR_ARGUMENT: &str = "--operators";
+
 /// The outcome of a call: blocked for too long, a trap, an error from the guest, or a result.
 pub(crate) type Outcome<R> = Result<wasmtime::Result<Result<R, String>>, BlockedTooLong>;
 
@@ -123,6 +127,9 @@ impl Guest {
             wasi.envs(&environment.variables_while_loading(&limits.grants));
             if let Some(time) = environment.deployed_at {
                 stop_clock_at(time, &mut wasi);
+            }
+            if host.is_some() {
+                wasi.arg(OPERATOR_ARGUMENT);
             }
         }
 

@@ -12,6 +12,9 @@ use crate::{compression, crypto, files, http, variables, zones};
 /// The most that `blocking-write-and-flush` takes.
 const WRITE_BYTES: usize = 4096;
 
+/// The host gives this argument to an interpreter that loads in order to run operators.
+const OPERATOR_ARGUMENT: &str = "--operators";
+
 /// A request that is not about state. Bytes are base64.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -33,6 +36,8 @@ pub enum Request {
     Variables(Vec<String>),
     /// Returns `[name, value or null]` for each variable: first for all, and later for those that differ from that answer.
     ChangedVariables(()),
+    /// Returns whether the application is loading in order to run operators, and so has been built before.
+    WasBuilt(()),
     Http(http::Request),
     /// A step of a request that a timer can interrupt.
     Exchange(http::Step),
@@ -59,6 +64,9 @@ pub fn answer(request: Request) -> Result<Value> {
         Request::LocalZone(variable, at_ms) => zones::local_period(&variable, at_ms).unwrap_or_default(),
         Request::Variables(read_by_builder) => variables::all(&read_by_builder)?,
         Request::ChangedVariables(()) => variables::changed()?,
+        Request::WasBuilt(()) => {
+            wasip2::cli::environment::get_arguments().iter().any(|it| it == OPERATOR_ARGUMENT).into()
+        }
         Request::Http(request) => http::send(request)?,
         Request::Exchange(step) => http::advance(step)?,
         Request::Crypto(request) => crypto::answer(request)?,
