@@ -1,5 +1,6 @@
 //! The TaskManager's side: connects to the JobManager and exchanges messages with it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -129,7 +130,7 @@ impl ControlClient {
         let (epoch, incoming) = tokio::time::timeout(waited, welcome)
             .await
             .map_err(|_| unreachable(format!("it did not answer within {} ms", waited.as_millis())))??;
-        let components = ComponentClient { channel };
+        let components = ComponentClient { channel, options: Arc::new(options.clone()) };
         let jobmanager = options.jobmanager.clone();
         let heartbeat_timeout = options.heartbeat_timeout;
         let silent_at = Instant::now() + heartbeat_timeout;
@@ -141,7 +142,7 @@ impl ControlClient {
         self.epoch
     }
 
-    /// Returns a client that fetches components over the same connection.
+    /// Returns a client for components and calls of the same leader.
     pub fn components(&self) -> ComponentClient {
         self.components.clone()
     }
@@ -231,6 +232,7 @@ async fn connect_channel(options: &ControlClientOptions) -> Result<Channel, Cont
 #[derive(Debug, Clone)]
 pub struct ComponentClient {
     channel: Channel,
+    options: Arc<ControlClientOptions>,
 }
 
 impl ComponentClient {
@@ -251,7 +253,9 @@ impl ComponentClient {
     /// # Errors
     /// A text that says why the component is unavailable.
     pub async fn fetch(&self, tenant: &TenantId, digest: &Digest, bytes_max: usize) -> Result<Bytes, String> {
-        let mut grpc = tonic::client::Grpc::new(self.channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        // On a slow link, heartbeats would wait behind these megabytes until the TaskManager is declared lost.
+        let channel = connect_channel(&self.options).await.map_err(|error| error.to_string())?;
+        let mut grpc = tonic::client::Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
         grpc.ready().await.map_err(|error| error.to_string())?;
         let request = ComponentRequest { tenant: tenant.clone(), digest: *digest };
         let codec = Named::<ComponentRequest, ComponentChunk>::default();
