@@ -104,7 +104,8 @@ impl Transport {
         call: &Call<'_>,
         add: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, ClientError> {
-        let deadline = Instant::now() + self.retry_timeout;
+        // It counts from the first answer, since a request may have waited long for a leader that then hands over.
+        let mut retries_end = None;
         let mut backoff = BACKOFF;
         'attempts: loop {
             let mut last = None;
@@ -114,6 +115,7 @@ impl Transport {
                 let request = self.http.request(call.method.clone(), format!("{base}/v1{}", call.path));
                 let request = if call.is_transfer { request } else { request.timeout(self.request_timeout) };
                 let outcome = add(request).send().await;
+                let deadline = *retries_end.get_or_insert_with(|| Instant::now() + self.retry_timeout);
                 let retry = match &outcome {
                     Ok(response) => {
                         self.answered.store(true, Ordering::Relaxed);
@@ -151,7 +153,7 @@ impl Transport {
             let delay = backoff.pause();
             let never_reached = self.bases.len() == 1 && !self.answered.load(Ordering::Relaxed);
             if let Some((base, outcome)) = last
-                && (never_reached || Instant::now() + delay > deadline)
+                && (never_reached || retries_end.is_some_and(|end| Instant::now() + delay > end))
             {
                 return outcome.map_err(|error| ClientError::unreachable(&base, &error));
             }
