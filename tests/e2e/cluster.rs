@@ -4,6 +4,7 @@ mod application_mode;
 mod compile_cache;
 mod draining;
 pub(crate) mod group;
+mod health;
 mod kubernetes;
 mod native;
 mod own_storage;

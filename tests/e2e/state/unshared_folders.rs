@@ -3,13 +3,16 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use millrace_tests::checkpoints;
+use millrace_client::api::JobDetails;
+use millrace_tests::checkpoints::{self, Savepoint};
 use millrace_tests::jobs::{Jobs, Run};
 use millrace_tests::process::Process;
 use millrace_tests::{repository, wait};
+use millrace_types::JobStatus;
 
 /// A path relative to the folder in which each process was started.
 const FOLDER: &str = "execution.checkpointing.dir=/proc/self/cwd/checkpoints";
+const SAVEPOINTS: &str = "execution.checkpointing.savepoint-dir=/proc/self/cwd/savepoints";
 
 /// Starts a process in its own folder.
 async fn start(folder: &Path, name: &str, arguments: &[&str]) -> Result<Process> {
@@ -27,8 +30,12 @@ async fn start(folder: &Path, name: &str, arguments: &[&str]) -> Result<Process>
 
 /// Starts a JobManager without TaskManagers.
 async fn job_manager(folder: &Path) -> Result<(Process, Jobs)> {
-    let process =
-        start(folder, "jobmanager", &["--listen", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "-D", FOLDER]).await?;
+    let process = start(
+        folder,
+        "jobmanager",
+        &["--listen", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "-D", FOLDER, "-D", SAVEPOINTS],
+    )
+    .await?;
     let jobs = Jobs::at(&process.announced("http://")?)?;
     Ok((process, jobs))
 }
@@ -63,28 +70,82 @@ async fn a_job_is_refused_whose_checkpoints_would_stay_on_another_machine() -> R
     Ok(())
 }
 
+/// Lets the TaskManager see one of the JobManager's folders.
+fn mount(folder: &Path, name: &str) -> Result<()> {
+    Ok(std::os::unix::fs::symlink(folder.join("jobmanager").join(name), folder.join("taskmanager").join(name))?)
+}
+
+async fn count(jobs: &Jobs, folder: &Path) -> Result<String> {
+    let output = folder.join("output").display().to_string();
+    let options =
+        vec![("execution.checkpointing.interval", "100 ms"), ("execution.checkpointing.data-inline-threshold", "0 b")];
+    let run = Run { args: [&COUNT[..], &["--output", &output]].concat(), options, ..Run::default() };
+    jobs.run(&repository::bundle("nexmark")?, run).await
+}
+
+async fn storage_problem(jobs: &Jobs) -> Result<Option<String>> {
+    let list = jobs.client.task_managers().await?;
+    Ok(list.taskmanagers.into_iter().find_map(|info| info.health?.problems.pop()))
+}
+
 #[tokio::test]
-async fn checkpoints_that_the_jobmanager_does_not_find_do_not_count() -> Result<()> {
+async fn a_job_waits_for_a_task_manager_to_get_its_mount_and_both_say_so() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (job_manager, jobs) = job_manager(folder.path()).await?;
-    let output = folder.path().join("output").display().to_string();
-    let options = vec![
-        ("execution.checkpointing.interval", "100 ms"),
-        ("execution.checkpointing.data-inline-threshold", "0 b"),
-        ("execution.checkpointing.tolerable-failed-checkpoints", "1000000"),
-    ];
-    let run = Run { args: [&COUNT[..], &["--output", &output]].concat(), options, ..Run::default() };
-    // There is no TaskManager yet that could check the folder.
-    let job = jobs.run(&repository::bundle("nexmark")?, run).await?;
+    let job = count(&jobs, folder.path()).await?;
     let _task_manager = task_manager(folder.path(), &job_manager).await?;
-    // Before the first row there is no state, and a checkpoint without files may complete.
-    let first = checkpoints::wait_for(&jobs, &job, |stats| stats.failed >= 1).await?;
-    let later = checkpoints::wait_for(&jobs, &job, |stats| stats.failed >= first.failed + 3).await?;
-    assert_eq!(later.completed, first.completed, "a checkpoint with files that are not there counts");
-    let response = checkpoints::get(&jobs.client, &format!("/jobs/{job}/checkpoints")).await?.to_string();
-    assert!(
-        response.contains("cannot find it there") && response.contains("execution.checkpointing.dir"),
-        "{response}"
-    );
+
+    let explains =
+        |details: &JobDetails| details.waiting_for.as_ref().is_some_and(|why| why.contains("does not exist"));
+    jobs.wait_for(&job, explains).await?;
+
+    // The empty mount point is a directory too.
+    let mount_point = folder.path().join("taskmanager/checkpoints");
+    std::fs::create_dir(&mount_point)?;
+    let is_other =
+        async || Ok(storage_problem(&jobs).await?.filter(|problem| problem.contains("is not the directory")));
+    wait::until("the TaskManager's problem", is_other).await?;
+    assert_eq!(jobs.client.job(&job).await?.state, JobStatus::Created);
+
+    std::fs::remove_dir(&mount_point)?;
+    mount(folder.path(), "checkpoints")?;
+    let stats = checkpoints::wait_for(&jobs, &job, |stats| stats.completed >= 3).await?;
+    assert_eq!((stats.failed, storage_problem(&jobs).await?), (0, None));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_job_keeps_its_checkpoint_while_only_its_task_manager_misses_the_files() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (job_manager, jobs) = job_manager(folder.path()).await?;
+    let _task_manager = task_manager(folder.path(), &job_manager).await?;
+    mount(folder.path(), "checkpoints")?;
+    let job = count(&jobs, folder.path()).await?;
+    jobs.wait_for(&job, |details| details.vertices.iter().any(|vertex| vertex.metrics.read_records > 0)).await?;
+    let before = checkpoints::stats(&jobs.client, &job).await?;
+    checkpoints::wait_for(&jobs, &job, |stats| stats.completed >= before.completed + 2).await?;
+
+    let request = checkpoints::stop(&jobs.client, &job, "").await?;
+    let outcome = checkpoints::ended(&jobs.client, &job, &request).await?;
+    assert!(matches!(&outcome, Savepoint::Failed(why) if why.contains("cannot find it there")), "{outcome:?}");
+
+    // The mount vanishes, and a failure of the sink makes the job restore its state.
+    let mount_point = folder.path().join("taskmanager/checkpoints");
+    let (output, hidden) = (folder.path().join("output"), folder.path().join("hidden"));
+    std::fs::remove_file(&mount_point)?;
+    std::fs::rename(&output, &hidden)?;
+    let exceptions =
+        async || anyhow::Ok(checkpoints::get(&jobs.client, &format!("/jobs/{job}/exceptions")).await?.to_string());
+    let is_named = async || Ok(exceptions().await?.contains("is missing (on TaskManager ").then_some(()));
+    wait::until("a failure that names the machine", is_named).await?;
+
+    for path in [&mount_point, &output] {
+        let _ = std::fs::remove_dir_all(path);
+    }
+    std::fs::rename(&hidden, &output)?;
+    mount(folder.path(), "checkpoints")?;
+    let before = checkpoints::stats(&jobs.client, &job).await?;
+    checkpoints::wait_for(&jobs, &job, |stats| stats.completed > before.completed).await?;
+    assert!(!exceptions().await?.contains("fall"), "{}", exceptions().await?);
     Ok(())
 }

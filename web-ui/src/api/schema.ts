@@ -767,6 +767,7 @@ export type components = {
             runtime?: string | null;
         };
         MemberInfo: {
+            health?: components["schemas"]["ProcessHealth"] | null;
             id: number;
             lag?: number | null;
             "last-answer-ms"?: number | null;
@@ -1017,6 +1018,12 @@ export type components = {
         };
         /** @enum {string} */
         PreviewVerdict: "same" | "different" | "fails" | "unchecked";
+        ProcessHealth: {
+            "clock-skew-ms"?: number | null;
+            problems: string[];
+            "reaches-storage": boolean;
+            unreachable: string[];
+        };
         ProfileList: {
             profilingList: unknown[];
         };
@@ -1549,6 +1556,7 @@ export type components = {
             freeResource: components["schemas"]["Resource"];
             freeSlots: number;
             hardware: components["schemas"]["Hardware"];
+            health?: components["schemas"]["ProcessHealth"] | null;
             id: string;
             jmxPort: number;
             memoryConfiguration: components["schemas"]["MemoryConfiguration"];
@@ -1587,6 +1595,7 @@ export type components = {
             freeResource: components["schemas"]["Resource"];
             freeSlots: number;
             hardware: components["schemas"]["Hardware"];
+            health?: components["schemas"]["ProcessHealth"] | null;
             id: string;
             jmxPort: number;
             memoryConfiguration: components["schemas"]["MemoryConfiguration"];
@@ -2030,6 +2039,7 @@ export type PlanOperator = components['schemas']['PlanOperator'];
 export type PlanRequest = components['schemas']['PlanRequest'];
 export type PlanResponse = components['schemas']['PlanResponse'];
 export type PreviewVerdict = components['schemas']['PreviewVerdict'];
+export type ProcessHealth = components['schemas']['ProcessHealth'];
 export type ProfileList = components['schemas']['ProfileList'];
 export type ProviderCode = components['schemas']['ProviderCode'];
 export type ProviderInfo = components['schemas']['ProviderInfo'];

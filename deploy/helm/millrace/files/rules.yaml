@@ -73,6 +73,15 @@ groups:
         annotations:
           summary: No JobManager of {{ $labels.job }} answers.
 
+      # It cannot use the storage, or reach another process, or its clock is off.
+      - alert: MillraceProcessUnhealthy
+        expr: max by (job, member, tm_id) (flink_jobmanager_member_health_problems or flink_taskmanager_health_problems) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The process {{ $labels.member }}{{ $labels.tm_id }} of {{ $labels.job }} has a problem. Run `millrace cluster status`.
+
       - alert: MillraceCertificateExpiring
         expr: min by (job, keystore) (millrace_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         labels:

@@ -16,6 +16,7 @@ use millrace_types::{JobId, TaskManagerId};
 use crate::error::RestError;
 use crate::openapi::{delete, get, put};
 use crate::path::Path;
+use crate::process_health;
 use crate::state::RestState;
 use crate::tenant::{ADMIN, PUBLIC, Tenant, VIEWER};
 
@@ -92,7 +93,7 @@ pub(crate) async fn overview(State(state): State<RestState>, Tenant(tenant): Ten
 pub(crate) async fn task_managers(State(state): State<RestState>, Tenant(_): Tenant) -> Json<TaskManagerList> {
     let task_counts = state.services.dispatcher.task_counts();
     let taskmanagers =
-        state.services.dispatcher.task_managers().iter().map(|found| info_of(found, &task_counts)).collect();
+        state.services.dispatcher.task_managers().iter().map(|found| info_of(&state, found, &task_counts)).collect();
     Json(TaskManagerList { taskmanagers })
 }
 
@@ -115,7 +116,7 @@ async fn task_manager(
     let allocated_slots = tenant.slots_in_use(&found).into_iter().map(slot).collect();
     let used_slots = u32::try_from(found.slots.iter().flatten().count()).unwrap_or(u32::MAX);
     Ok(Json(TaskManagerDetails {
-        info: info_of(&found, &state.services.dispatcher.task_counts()),
+        info: info_of(&state, &found, &state.services.dispatcher.task_counts()),
         allocated_slots,
         used_slots,
         metrics: stats_of(&found.metrics),
@@ -154,7 +155,7 @@ fn data_port(address: Option<&str>) -> u16 {
     port.and_then(|port| port.parse().ok()).unwrap_or(0)
 }
 
-fn info_of(found: &TaskManagerView, task_counts: &BTreeMap<TaskManagerId, u32>) -> TaskManagerInfo {
+fn info_of(state: &RestState, found: &TaskManagerView, task_counts: &BTreeMap<TaskManagerId, u32>) -> TaskManagerInfo {
     let registration = &found.registration;
     let total_resource = total_resource(found);
     let slots = found.general_slots.max(1);
@@ -173,6 +174,7 @@ fn info_of(found: &TaskManagerView, task_counts: &BTreeMap<TaskManagerId, u32>) 
         slots_number: found.general_slots,
         free_slots: found.slots_free,
         draining: found.is_draining,
+        health: Some(process_health::of_task_manager(&found.health, &state.services.dispatcher.cluster_storage())),
         assigned_tasks: task_counts.get(&registration.id).copied().unwrap_or(0),
         total_resource,
         free_resource,

@@ -55,6 +55,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a stopping leader works on a read, such as a long poll, before it lets the client ask its successor.
 const LAST_READ_TIMEOUT: Duration = Duration::from_millis(100);
 
+/// How long a read may wait for a storage that fails. Its requests to the storage would be repeated for a minute.
+const STORAGE_WAIT: Duration = Duration::from_secs(6);
+
 /// Headers that apply to a single connection and are not forwarded.
 const HOP_BY_HOP: [HeaderName; 7] = [
     header::CONNECTION,
@@ -185,6 +188,7 @@ impl Gate {
         }
         let router = self.handlers_of(services).router;
         let reads = changes_nothing(request.method(), request.uri().path());
+        let may_wait_for_storage = is_get_or_head(&request) && !is_slow_by_design(request.uri());
         let (patience, _waiting) = Patience::new(self.stopping.subscribe());
         request.extensions_mut().insert(patience);
         let work = services.spawn(router.oneshot(request));
@@ -192,6 +196,11 @@ impl Gate {
             tokio::select! {
                 finished = AbortOnDrop(work).finished() => finished,
                 () = self.hands_over() => return unavailable("this JobManager is stopping"),
+                problem = self.storage_outage(), if may_wait_for_storage => {
+                    // Without `Retry-After`, so that a client shows the reason instead of waiting for the outage to end.
+                    let text = format!("the leader cannot use the storage ({problem}); `millrace list` still shows the jobs");
+                    return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text).into_response();
+                }
             }
         } else {
             work.await.ok()
@@ -214,6 +223,16 @@ impl Gate {
             std::future::pending::<()>().await;
         }
         tokio::time::sleep(LAST_READ_TIMEOUT).await;
+    }
+
+    /// Waits until a read has taken long, and the storage fails or throttles. Returns the storage's problem.
+    async fn storage_outage(&self) -> String {
+        loop {
+            tokio::time::sleep(STORAGE_WAIT).await;
+            if let Some(problem) = self.group.storage_obstacle().await {
+                return problem;
+            }
+        }
     }
 
     /// `GET /ready`: whether this member serves clients, and a rolling restart may go on to the next one.
@@ -350,6 +369,11 @@ async fn route(gate: &Gate, request: Request) -> Response {
 fn is_group_status(request: &Request) -> bool {
     let path = request.uri().path();
     is_get_or_head(request) && path.strip_prefix("/v1").unwrap_or(path) == "/cluster/members"
+}
+
+/// Returns whether a read waits for running tasks: for their results, their records or samples of their stacks.
+fn is_slow_by_design(uri: &Uri) -> bool {
+    uri.path().contains("/vertices/") || uri.query().is_some_and(|query| query.contains("wait-ms="))
 }
 
 fn is_get_or_head(request: &Request) -> bool {

@@ -1,18 +1,21 @@
 //! `/cluster`: the group of JobManagers and its backups, a Millrace extension.
 
+use std::collections::BTreeMap;
+
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
-use millrace_jobmanager::{Group, MemberAddresses, MemberRole};
-use millrace_rest_api::{Empty, GroupInfo, MemberInfo, NewAddresses, NewMember};
+use millrace_jobmanager::{Group, MemberAddresses, MemberId, MemberRole};
+use millrace_rest_api::{Empty, GroupInfo, MemberInfo, NewAddresses, NewMember, ProcessHealth};
 
 use crate::body::Body;
 use crate::download::Download;
 use crate::error::RestError;
 use crate::openapi::{delete, get, post, put};
 use crate::path::{Path, path_parameter};
+use crate::process_health;
 use crate::savepoints::Answer;
 use crate::state::RestState;
 use crate::tenant::{ADMIN, VIEWER};
@@ -28,10 +31,25 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 /// `GET /cluster/members`.
 pub(crate) async fn status(State(state): State<RestState>) -> Json<GroupInfo> {
-    Json(group_info(&state.services.group()))
+    let group = state.services.group();
+    let healths = health_of_members(&group).await;
+
+    let mut info = group_info(&group);
+    for member in &mut info.members {
+        member.health = healths.get(&member.id).cloned();
+    }
+    Json(info)
 }
 
-/// Returns the group as seen by this process, whether it leads or not.
+pub(crate) async fn health_of_members(group: &Group) -> BTreeMap<MemberId, ProcessHealth> {
+    // A single JobManager probes its storage only on request.
+    group.storage_problem().await;
+    let members = group.status().members;
+    members.iter().map(|member| (member.id, process_health::of_member(member, &members))).collect()
+}
+
+/// Returns the group as seen by this process, whether it leads or not. This lacks the members' health, since a
+/// process without a leader answers without checking the caller's token.
 pub(crate) fn group_info(group: &Group) -> GroupInfo {
     let status = group.status();
     let members = status.members.into_iter().map(|member| MemberInfo {
@@ -47,6 +65,7 @@ pub(crate) fn group_info(group: &Group) -> GroupInfo {
         lag: member.lag,
         last_answer_ms: member.last_answer.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
         reachable: member.reachable,
+        health: None,
     });
     let (cluster_version, newest_version) = group.versions();
     GroupInfo {

@@ -127,7 +127,11 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
         Some(obstacle) => format!("{waiting}; {obstacle}"),
         None => waiting.to_string(),
     });
-    let waiting_for = if waits { waiting_for } else { tenant.waits_for_watermark(view).await };
+    let waiting_for = match tenant.waits_for_checkpoint(view) {
+        _ if waits => waiting_for,
+        Some(hanging) => Some(hanging),
+        None => tenant.waits_for_watermark(view).await,
+    };
     let named = DeclaredName::of_job(&job.record.submission).filter(|name| name.rules().is_listed_as_deployment);
     Ok(Json(JobDetails {
         jid: view.job.to_string(),

@@ -57,6 +57,7 @@ mod peek;
 mod plan;
 mod postgres;
 mod previews;
+mod process_health;
 mod processes;
 mod prometheus;
 mod query;

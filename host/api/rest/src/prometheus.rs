@@ -14,6 +14,7 @@ use aide::axum::ApiRouter;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher, TenantQuotas};
+use millrace_rest_api::ProcessHealth;
 use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
@@ -21,6 +22,7 @@ use crate::metrics::task::meaning;
 use crate::metrics::value::{Metrics, Value, of_process};
 use crate::metrics::{Tasks, metrics_of_job};
 use crate::openapi::get;
+use crate::process_health;
 use crate::state::RestState;
 use crate::tenant::{Caller, TENANT, VIEWER};
 use crate::usage;
@@ -141,12 +143,19 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         &here,
         &of_process(&state.services.dispatcher.as_tenant(principal.tenant.clone()).metrics()),
     );
+    for (member, health) in crate::group::health_of_members(&state.services.group()).await {
+        exposition.add("jobmanager_member", &here.with("member", &member.to_string()), &metrics_of_health(&health));
+    }
+
+    let cluster_storage = state.services.dispatcher.cluster_storage();
     let mut hosts = BTreeMap::<TaskManagerId, Labels>::new();
     for found in state.services.dispatcher.task_managers() {
         let address = found.registration.data_address.as_deref().unwrap_or_default();
         let host = if address.is_empty() { here.clone() } else { Labels::default().with("host", host_of(address)) };
         let labels = host.with("tm_id", &found.registration.id.0);
         exposition.add("taskmanager", &labels, &of_process(&found.metrics));
+        let health = process_health::of_task_manager(&found.health, &cluster_storage);
+        exposition.add("taskmanager", &labels, &metrics_of_health(&health));
         hosts.insert(found.registration.id, labels);
     }
     let gets_all = principal.role == Role::Admin && !headers.contains_key(TENANT);
@@ -184,6 +193,16 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         }
     }
     Text(CONTENT_TYPE, exposition.write() + &crate::group::certificate_metrics(&state))
+}
+
+fn metrics_of_health(health: &ProcessHealth) -> Metrics {
+    let mut metrics = Metrics::from([
+        ("health.problems".to_owned(), Value::count(health.problems.len() as u64)),
+        ("health.reachesStorage".to_owned(), Value::count(u64::from(health.reaches_storage))),
+        ("health.brokenLinks".to_owned(), Value::count(health.unreachable.len() as u64)),
+    ]);
+    metrics.extend(health.clock_skew_ms.map(|skew_ms| ("health.clockSkewMs".to_owned(), Value::Whole(skew_ms))));
+    metrics
 }
 
 fn add_usage(exposition: &mut Exposition, labels: &Labels, mut meters: Metrics, omits_unused: bool) {

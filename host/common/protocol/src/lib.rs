@@ -48,8 +48,8 @@ pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRe
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use samples::{InputSample, RECENT_ROW_BYTES_MAX, RECENT_ROWS_MAX, StateSample, TaskSamples, TimerSample};
 pub use stats::{
-    Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, PendingRecords,
-    Question, TableState, TableStatus, TaskCounter, TaskDetail, TaskGauge, WatermarkStatus,
+    Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, FolderIdentity, OperatorCounter, OperatorDetail,
+    PendingRecords, Question, TableState, TableStatus, TaskCounter, TaskDetail, TaskGauge, WatermarkStatus,
 };
 pub use task_manager::{
     LogRequest, LogWanted, LookaheadAnswer, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager,

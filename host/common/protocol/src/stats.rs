@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_types::{Accumulators, AttemptId, EventTime, JobId, NodeId, VertexId};
+use millrace_types::{Accumulators, AttemptId, EventTime, JobId, NodeId, TaskManagerId, VertexId};
 use serde::{Deserialize, Serialize};
 
 use crate::peek::{PeekRequest, PeekedRecord};
@@ -301,6 +301,12 @@ pub enum Question {
     Sees(String),
     /// Requests the records that these tasks have received last, up to a size for each task.
     RecentInput { attempts: Vec<AttemptId>, bytes_max: u32 },
+    /// Asks the TaskManager to probe the folder or bucket at this location.
+    ProbeStorage(String),
+    /// Asks the TaskManager to connect to the data ports of these peers.
+    ProbeLinks(Vec<(TaskManagerId, String)>),
+    /// Requests the time of the TaskManager's machine.
+    Clock,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -316,4 +322,17 @@ pub enum Answer {
     Sees(bool),
     /// Answer to [`Question::RecentInput`].
     RecentInput(Vec<InputSample>),
+    /// Answer to [`Question::ProbeStorage`]: what has failed, or else the identity of a local folder.
+    Storage(Result<Option<FolderIdentity>, String>),
+    /// Answer to [`Question::ProbeLinks`]: for each peer, why it was not reached.
+    Links(Vec<(TaskManagerId, Result<(), String>)>),
+    /// Answer to [`Question::Clock`], in milliseconds since 1970.
+    Clock(u64),
+}
+
+/// Tells the folders of one machine apart. It changes when a file system is mounted at a folder's path, or unmounted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FolderIdentity {
+    pub device: u64,
+    pub inode: u64,
 }

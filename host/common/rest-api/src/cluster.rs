@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::health::ProcessHealth;
+
 /// `GET /config`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -89,6 +91,9 @@ pub struct TaskManagerInfo {
     /// Whether it takes no new tasks, and its jobs move away. A Millrace extension.
     #[serde(default)]
     pub draining: bool,
+    /// Its storage, links and clock. A Millrace extension.
+    #[serde(default)]
+    pub health: Option<ProcessHealth>,
     /// Number of subtasks that run on it.
     pub assigned_tasks: u32,
     /// Its total resources.

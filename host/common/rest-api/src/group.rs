@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::health::ProcessHealth;
+
 /// `GET /cluster/members`: the group, as seen by the member that answers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -45,6 +47,9 @@ pub struct MemberInfo {
     pub last_answer_ms: Option<u64>,
     /// Whether the member answered within the leader's lease. Only the leader reports this field.
     pub reachable: Option<bool>,
+    /// Its storage, links and clock. Only the leader reports this field.
+    #[serde(default)]
+    pub health: Option<ProcessHealth>,
 }
 
 /// Body of `POST /cluster/members`.

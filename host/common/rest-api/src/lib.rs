@@ -16,6 +16,7 @@ mod deployments;
 mod failed_records;
 mod files;
 mod group;
+mod health;
 mod job_details;
 mod jobs;
 mod logs;
@@ -67,6 +68,7 @@ pub use deployments::{
 pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
 pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList, SecretStored};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
+pub use health::ProcessHealth;
 pub use job_details::{
     ExceptionEntry, ExceptionHistory, ExecutionConfig, IoFigures, JobConfig, JobDetails, JobExceptions, VertexSummary,
 };

@@ -43,6 +43,11 @@ impl StorageAccess {
         Self(Arc::new(Inner { s3, scratch, requests: Requests::default(), clients: Mutex::default() }))
     }
 
+    /// Returns access to the same storages that shares no connections and no limits with this one.
+    pub(crate) fn with_own_clients(&self, retry_timeout: Duration) -> Self {
+        Self::new(S3Options { retry_timeout: Some(retry_timeout), ..self.0.s3.clone() }, self.0.scratch.clone())
+    }
+
     /// Returns the folder for temporary files.
     pub fn scratch(&self) -> &std::path::Path {
         &self.0.scratch
@@ -129,7 +134,7 @@ impl StorageAccess {
         Ok(CheckpointStore::of_s3(location.clone(), client, &self.0.scratch))
     }
 
-    fn client(&self, bucket: &str) -> Result<Arc<AmazonS3>, object_store::Error> {
+    pub(crate) fn client(&self, bucket: &str) -> Result<Arc<AmazonS3>, object_store::Error> {
         let mut clients = self.0.clients.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(client) = clients.get(bucket) {
             return Ok(client.clone());

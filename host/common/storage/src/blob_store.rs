@@ -123,6 +123,10 @@ impl BlobStore {
         Self { location, store, prefix }
     }
 
+    pub fn location(&self) -> &StorageLocation {
+        &self.location
+    }
+
     fn name(&self, key: &BlobKey) -> String {
         self.location.join(&key.to_string()).to_string()
     }
@@ -205,8 +209,12 @@ impl BlobStore {
         let is_unused = self.tenants().await?.is_empty();
         let written =
             self.store.put(&self.members_folder().join(member.to_string()), PutPayload::from_static(b"\n")).await;
-        let blob = self.location.join(&format!("{MEMBERS}/{member}")).to_string();
+        let blob = self.note_of_member(member).to_string();
         written.map(|_| is_unused).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+    }
+
+    pub fn note_of_member(&self, member: u64) -> StorageLocation {
+        self.location.join(&format!("{MEMBERS}/{member}"))
     }
 
     /// Returns the members that [`Self::note_member`] has noted.

@@ -19,6 +19,7 @@ mod digest;
 mod local;
 mod location;
 mod manifest;
+mod probe;
 mod s3;
 mod savepoint_archive;
 mod state_writer;
@@ -41,6 +42,7 @@ pub use manifest::{
     Application, Capabilities, ComponentLimits, ComponentSpec, Duration, Manifest, ManifestEdge, ManifestError,
     ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, SdkVersion, Values, parse_toml,
 };
+pub use probe::{PROBE_TIMEOUT, StorageProbe, reported_missing};
 pub use s3::S3Options;
 pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};
 pub use state_writer::state_writer;

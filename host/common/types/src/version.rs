@@ -55,6 +55,8 @@ impl ProtocolVersion {
     pub const STREAM_PACKS: Self = Self(18);
     /// From this version on, the metadata has tenants' storage writes.
     pub const STORAGE_WRITES: Self = Self(18);
+    /// A TaskManager that can speak this version probes storages and links on request.
+    pub const HEALTH_PROBES: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {

@@ -26,7 +26,7 @@ use crate::scaling::state::Scaling;
 use crate::slot_pool::SlotPool;
 use crate::sources::Sources;
 use crate::spec::JobSpec;
-use crate::starts::Starts;
+use crate::starts::{Evacuation, Starts};
 use crate::vertex_view::{SubtaskView, VertexView};
 use crate::view::JobView;
 
@@ -45,6 +45,9 @@ pub struct JobCore {
     pub(crate) slots: SlotPool,
     pub(crate) sources: Sources,
     pub(crate) starts: Starts,
+    pub(crate) evacuation: Option<Evacuation>,
+    /// The number of restarts since the job last counted as recovered.
+    pub(crate) failures_in_a_row: u32,
     /// Whether the job stops at a barrier, and deploys nothing more.
     pub(crate) is_paused: bool,
     /// For each vertex whose tasks begin carefully, the last attempt that has suspected a record.
@@ -95,6 +98,8 @@ impl JobCore {
             slots: SlotPool::new(sharing.required_slots()),
             sources: Sources::of(&graph),
             starts: Starts::new(!spec.restored.is_empty()),
+            evacuation: None,
+            failures_in_a_row: 0,
             is_paused: false,
             suspected: BTreeMap::new(),
             restarts,
@@ -133,6 +138,7 @@ impl JobCore {
         self.follow_checkpoints(out);
         self.alignment.send_limits(&self.job, out);
         self.review_slots(out);
+        self.review_evacuation(out);
         self.review_move(out);
         self.coordinator.advance(&mut self.job, &self.sources, out);
         // The end of the job may have waited for a savepoint.
@@ -146,6 +152,7 @@ impl JobCore {
             Input::SlotsOffered(slots) => self.slots_offered(slots, out),
             Input::SlotsLost(allocations) => self.slots_lost(&allocations, out),
             Input::SlotsDraining { allocations, draining } => self.slots_draining(&allocations, draining, out),
+            Input::SlotsUnusable { allocations, reason } => self.slots_unusable(&allocations, reason),
             Input::TaskManagerLost { task_manager, reason } => self.task_manager_lost(&task_manager, &reason, out),
             Input::SlotShortage { needed, free, total } => self.slot_shortage(needed, free, total),
             Input::SplitsEnumerated { node, enumeration, result } => {
@@ -224,7 +231,8 @@ impl JobCore {
             _ => None,
         };
         let others = self.coordinator.checkpoint_deadline(&self.job).into_iter().chain(self.alignment.deadline());
-        of_phase.into_iter().chain(others).chain(self.scaling_deadline()).chain(self.move_deadline()).min()
+        let of_moves = self.move_deadline().into_iter().chain(self.evacuation_deadline());
+        of_phase.into_iter().chain(others).chain(self.scaling_deadline()).chain(of_moves).min()
     }
 
     /// Returns whether the job has pending output, but no early checkpoint left. While a caller waits for that output,

@@ -81,6 +81,8 @@ pub enum Input {
     SlotsLost(Vec<AllocationId>),
     /// The TaskManager of these slots begins or ceases to drain.
     SlotsDraining { allocations: Vec<AllocationId>, draining: Draining },
+    /// The job cannot work in these slots, because their TaskManager lacks the storage or a link.
+    SlotsUnusable { allocations: Vec<AllocationId>, reason: String },
     /// The leader's process is about to end. The job stops at a barrier and stays there, for the next leader.
     Pause,
     /// A TaskManager was lost.

@@ -26,6 +26,9 @@ impl JobCore {
         let under_way = self.restart_under_way().filter(|_| !self.is_new_failure(region));
         let failed_to_start = self.failed_to_start(failure, task);
         let permanent = failure.kind.is_permanent() && !self.coordinator.undoes_upgrade() && !failed_to_start;
+        if self.coordinator.until_recovered == 0 {
+            self.failures_in_a_row = 0;
+        }
         self.coordinator.until_recovered = CHECKPOINTS_TO_RECOVER;
         let entry = self.exception(failure.clone(), task);
         let max = self.job.spec.options.exceptions_max;
@@ -35,7 +38,7 @@ impl JobCore {
                 history.add_root(entry, max);
                 match self.restart_delay(failure, region, task) {
                     Some(delay_ms) => {
-                        self.avoid(task.filter(|_| failed_to_start), out);
+                        self.avoid(failure, task, out);
                         self.job.view.restarts += 1;
                         self.begin_rescale(RescaleCause::RecoverableFailover);
                         self.restart_region(region, self.job.now.plus_ms(delay_ms), ABORT_REASON, out);

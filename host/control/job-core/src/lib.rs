@@ -18,6 +18,7 @@ mod adopting;
 mod alignment;
 mod attempts;
 mod autoscaler;
+mod avoiding;
 mod checkpoints;
 mod core;
 mod counted;

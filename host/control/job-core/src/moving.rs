@@ -89,7 +89,7 @@ impl JobCore {
         self.tasks_ended(out);
     }
 
-    fn wants_to_leave(&self) -> bool {
+    pub(crate) fn wants_to_leave(&self) -> bool {
         match self.slots.draining() {
             Draining::No => false,
             Draining::WhenReplaced => self.slots.held() >= self.slots.needed_by(&self.job),

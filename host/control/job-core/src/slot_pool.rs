@@ -66,6 +66,13 @@ impl SlotPool {
         self.leaving.retain(|_, draining| *draining != Draining::No);
     }
 
+    /// Marks slots to be left once they are replaced, unless their TaskManager has a more urgent wish.
+    pub fn begin_leaving(&mut self, allocations: &[AllocationId]) {
+        for allocation in allocations.iter().filter(|allocation| self.held.contains_key(allocation)) {
+            self.leaving.entry(*allocation).or_insert(Draining::WhenReplaced);
+        }
+    }
+
     /// Returns the most urgent wish of the TaskManagers whose slots the job holds.
     pub fn draining(&self) -> Draining {
         self.leaving.values().copied().max().unwrap_or_default()

@@ -4,7 +4,6 @@
 use millrace_types::{ExecutionState, Failure, FailureKind};
 
 use crate::core::JobCore;
-use crate::event::Command;
 use crate::starts::Starts;
 use crate::task::Task;
 
@@ -56,13 +55,5 @@ impl JobCore {
     fn writes(&self, task: Task) -> bool {
         let nodes = &self.job.spec.graph.vertices[task.vertex].nodes;
         nodes.iter().any(|(_, node)| matches!(node.kind, millrace_graph::NodeKind::NativeSink(_)))
-    }
-
-    /// Asks for other slots than those of the TaskManager on which a task has failed to start, unless the job ran there.
-    pub(crate) fn avoid(&self, task: Option<Task>, out: &mut Vec<Command>) {
-        let task_manager = task.and_then(|task| self.job.subtask(task).task_manager.clone());
-        if let Some(task_manager) = task_manager.filter(|id| !self.starts.ran_on.contains(id)) {
-            out.push(Command::ReplaceSlots { task_manager });
-        }
     }
 }

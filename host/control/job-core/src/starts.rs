@@ -1,8 +1,8 @@
-//! What a job remembers of its starts. `starting.rs` acts on it.
+//! What a job remembers of its starts. `starting.rs` and `avoiding.rs` act on it.
 
 use std::collections::BTreeSet;
 
-use millrace_types::{Backoff, TaskManagerId};
+use millrace_types::{Backoff, TaskManagerId, Timestamp};
 
 /// How often a job that has stopped to move tries to start, whatever its restart strategy.
 const MOVE_RETRIES_MAX: u32 = 10;
@@ -42,4 +42,12 @@ impl MoveRetries {
         self.remaining = self.remaining.checked_sub(1)?;
         Some(self.backoff.pause().as_millis() as u64)
     }
+}
+
+/// The job has to start again elsewhere, since it cannot work in some of its slots.
+#[derive(Debug)]
+pub(crate) struct Evacuation {
+    pub reason: String,
+    /// Since when the job has had other slots.
+    pub replaced_at: Option<Timestamp>,
 }

@@ -16,6 +16,6 @@ pub fn now() -> Timestamp {
 }
 
 #[allow(clippy::disallowed_methods, reason = "the clock that never jumps follows it")]
-fn wall() -> Duration {
+pub(crate) fn wall() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

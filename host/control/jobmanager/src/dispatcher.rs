@@ -101,6 +101,11 @@ impl Dispatcher {
         self.services.resources.task_managers()
     }
 
+    /// Returns where checkpoints are stored, unless a job names another location.
+    pub fn cluster_storage(&self) -> String {
+        self.services.options.checkpoint_dir.to_string()
+    }
+
     pub fn task_manager(&self, id: &TaskManagerId) -> Result<TaskManagerView, DispatcherError> {
         let found = self.task_managers().into_iter().find(|task_manager| task_manager.registration.id == *id);
         found.ok_or_else(|| DispatcherError::NotFound(format!("No TaskManager registered under {id}.")))

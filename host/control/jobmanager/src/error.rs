@@ -3,7 +3,7 @@
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Rejection;
 use millrace_sandbox::MemoryError;
-use millrace_storage::{ArchiveError, CheckpointStoreError};
+use millrace_storage::{ArchiveError, CheckpointStoreError, StorageError};
 use millrace_streams::StreamError;
 use millrace_types::{Failure, FailureKind, Quota};
 
@@ -125,9 +125,13 @@ impl From<MetadataError> for DispatcherError {
     }
 }
 
-impl From<millrace_storage::StorageError> for DispatcherError {
-    fn from(error: millrace_storage::StorageError) -> Self {
-        Self::Internal(error.to_string())
+impl From<StorageError> for DispatcherError {
+    fn from(error: StorageError) -> Self {
+        use StorageError::{Closed, Delete, List, Read, Write};
+        match error {
+            Closed | Delete { .. } | List { .. } | Read { .. } | Write { .. } => Self::Unavailable(error.to_string()),
+            _ => Self::Internal(error.to_string()),
+        }
     }
 }
 

@@ -37,6 +37,7 @@ mod named_jobs;
 mod options;
 mod planning;
 mod previews;
+mod probes;
 mod query_threads;
 mod records;
 mod resources;

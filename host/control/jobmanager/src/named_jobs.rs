@@ -12,6 +12,7 @@ mod cleanup;
 pub(crate) mod declarations;
 pub(crate) mod deployments;
 pub(crate) mod kept_slots;
+mod late_writes;
 mod replacing;
 mod resuming;
 mod runs;

@@ -5,4 +5,5 @@ pub(crate) mod gateway;
 pub(crate) mod notes;
 pub(crate) mod resource_manager;
 pub(crate) mod router;
+mod task_failures;
 pub(crate) mod task_managers;

@@ -184,7 +184,11 @@ impl Services {
 
     /// Returns the group of JobManagers.
     pub fn group(&self) -> Group {
-        Group::new(self.jobs.records.metadata().clone(), self.jobs.monitoring.control_server.clone())
+        Group::new(
+            self.jobs.records.metadata().clone(),
+            self.jobs.monitoring.control_server.clone(),
+            self.jobs.own_storage.clone(),
+        )
     }
 
     /// Runs `work`, and drops it unfinished when this leader's tenure ends. Every call that changes the cluster has to

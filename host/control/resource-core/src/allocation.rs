@@ -38,6 +38,7 @@ impl ResourceCore {
         self.requests.remove(&job);
         self.precedence.forget(self.now, job);
         self.warming.job_ended(job);
+        self.registry.storages.remove(&job);
         self.free_all(job, |_| true, out);
     }
 
@@ -213,7 +214,11 @@ impl ResourceCore {
             slots().filter(|(_, state)| matches!(state, SlotState::Free)).map(|(slot, _)| slot).collect();
         let freeing: BTreeSet<SlotId> =
             slots().filter(|(_, state)| matches!(state, SlotState::Freeing { .. })).map(|(slot, _)| slot).collect();
+        let jobs = demands.iter().map(|demand| demand.job).chain(self.precedence.replacements.changes());
+        let excluded = jobs.map(|job| (job, self.excluded_for(job))).filter(|(_, excluded)| !excluded.is_empty());
         let problem = Problem {
+            excluded: excluded.collect(),
+            broken_links: self.broken_links(),
             warm: demands.iter().map(|demand| (demand.job, self.warming.warm_task_managers(demand.job))).collect(),
             demands,
             named_job_slots: free

@@ -90,12 +90,21 @@ impl ResourceCore {
             Input::TaskManagerLost { task_manager, reason } => self.task_manager_lost(&task_manager, &reason, out),
             Input::JobAnnounced { job, profile } => self.precedence.announce(job, profile),
             Input::CodeAnnounced { job, code } => self.warming.announce(job, code),
+            Input::StorageAnnounced { job, storage } => drop(self.registry.storages.insert(job, storage)),
+            Input::StorageProbed { storage, outcomes } => self.storage_probed(&storage, outcomes, out),
+            Input::StorageUnused(storage) => self.forget_storage(&storage),
+            Input::LinksProbed { task_manager, outcomes, clock_skew_ms } => {
+                self.links_probed(&task_manager, outcomes, clock_skew_ms, out);
+            }
             Input::JobRuns { job, code } => {
                 self.warming.job_runs(job, code);
                 self.unplaced_changes = true;
             }
             Input::SlotsReserved { job, tenant, count } => self.precedence.reserve(self.now, job, tenant, count),
-            Input::ChangeBegan { change, slots } => self.precedence.replacements.begin(self.now, change, slots),
+            Input::ChangeBegan { change, slots } => {
+                let storage = slots.jobs.iter().find_map(|job| self.registry.storages.get(job)).cloned();
+                self.precedence.replacements.begin(self.now, change, slots, storage);
+            }
             Input::SlotsWanted { change, count } => {
                 self.precedence.replacements.want(change, count);
                 self.unplaced_changes = true;

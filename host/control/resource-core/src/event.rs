@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use millrace_protocol::{Draining, SlotRequest, TaskManagerHeartbeat, TaskManagerRegistration};
 use millrace_types::{AllocationId, Digest, JobId, SlotId, TaskManagerId, TenantId, Timestamp};
 
+use crate::health::{ProbeOutcome, Storage};
 use crate::workers::WorkerId;
 
 /// What decides a job's precedence, and which slots it may use.
@@ -61,6 +62,24 @@ pub enum Input {
         job: JobId,
         code: Code,
     },
+    /// Names the storage of a job's checkpoints before the job requests slots. [`Input::StorageProbed`] has to follow.
+    StorageAnnounced {
+        job: JobId,
+        storage: Storage,
+    },
+    /// The TaskManagers have probed a storage at the same time. Those that have not answered are left out.
+    StorageProbed {
+        storage: Storage,
+        outcomes: BTreeMap<TaskManagerId, ProbeOutcome>,
+    },
+    /// No job uses this storage any more, so its probes have ended.
+    StorageUnused(Storage),
+    /// A TaskManager has tried to connect to some of the others.
+    LinksProbed {
+        task_manager: TaskManagerId,
+        outcomes: BTreeMap<TaskManagerId, ProbeOutcome>,
+        clock_skew_ms: Option<i64>,
+    },
     /// A job was deployed, adopted or upgraded, so spare TaskManagers should compile this code.
     JobRuns {
         job: JobId,
@@ -105,7 +124,7 @@ pub enum Input {
     },
     /// Adds jobs that were admitted before their tenant's quota was lowered, each with the quota that holds for it.
     SparedJobs(BTreeMap<JobId, u32>),
-    /// A job's tasks have failed to start on a TaskManager. If others have enough free slots, the job moves there.
+    /// A job's tasks keep failing on a TaskManager. If others have enough free slots, the job moves there.
     ReplaceSlots {
         job: JobId,
         task_manager: TaskManagerId,
@@ -172,6 +191,9 @@ pub enum Command {
     NotifySlotsLost { job: JobId, allocations: Vec<AllocationId> },
     /// Notifies a job that the TaskManager of these grants begins or ceases to drain. May be repeated.
     NotifyDraining { job: JobId, allocations: Vec<AllocationId>, draining: Draining },
+    /// Notifies a job that it cannot work in these slots, and gets others. [`Command::NotifyDraining`] revokes this. May be
+    /// repeated.
+    NotifyUnusable { job: JobId, allocations: Vec<AllocationId>, reason: String },
     /// Notifies a job that its request cannot be met for now. Repeated when the numbers change.
     NotifyShortage {
         job: JobId,

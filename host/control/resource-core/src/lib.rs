@@ -10,10 +10,13 @@
 //! - A TaskManager that was declared lost stays lost: if it wakes up, it has to register under a new id.
 
 mod allocation;
+mod avoiding;
 mod core;
 mod draining;
 mod dropped;
 mod event;
+mod health;
+mod links;
 mod membership;
 mod options;
 mod precedence;
@@ -29,6 +32,8 @@ mod workers;
 pub use crate::core::ResourceCore;
 pub use dropped::{DropReason, Dropped};
 pub use event::{Code, Command, Input, JobProfile, KeptSlots};
+pub use health::{Health, ProbeOutcome, Storage};
+pub use links::BrokenLinks;
 pub use options::{NAMED_JOB_SLOTS_MAX, ResourceOptions, SLOTS_PER_TASK_MANAGER_MAX};
 pub use registry::TaskManagerView;
 pub use replacements::RESERVATION_MS_MAX;

@@ -57,6 +57,7 @@ impl ResourceCore {
             memory_free_bytes: registration.memory_bytes,
             metrics: Arc::default(),
             draining: Draining::No,
+            health: Arc::default(),
             slots,
             general_slots: registration.slots,
             named_job_slots,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use millrace_protocol::{Draining, TaskManagerRegistration};
 use millrace_types::{JobId, SlotId, TaskManagerId, Timestamp};
 
+use crate::health::{Health, Storage};
 use crate::slot::SlotState;
 
 /// Maximum number of lost TaskManager ids that are remembered, so that they cannot register again.
@@ -30,6 +31,7 @@ pub(crate) struct TaskManager {
     pub memory_free_bytes: u64,
     pub metrics: Arc<BTreeMap<String, u64>>,
     pub draining: Draining,
+    pub health: Arc<Health>,
     /// Each placement looks at all of these, so those for named jobs are listed only once they may be needed.
     pub slots: Vec<SlotState>,
     /// The number of slots that any job may use. The slots after those are for named jobs.
@@ -55,11 +57,14 @@ pub struct TaskManagerView {
     /// Slots that any job could get.
     pub slots_free: u32,
     pub is_draining: bool,
+    pub health: Arc<Health>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Registry {
     pub known: BTreeMap<TaskManagerId, TaskManager>,
+    /// The storage of each job whose TaskManagers have to reach one.
+    pub storages: BTreeMap<JobId, Storage>,
     lost: VecDeque<TaskManagerId>,
 }
 
@@ -71,6 +76,10 @@ impl Registry {
     /// Removes a TaskManager and remembers its id, so that the id cannot register again.
     pub fn remove(&mut self, id: &TaskManagerId) -> Option<TaskManager> {
         let removed = self.known.remove(id)?;
+        for known in self.known.values_mut() {
+            Arc::make_mut(&mut known.health).forget_peer(id);
+        }
+
         if self.lost.len() == LOST_REMEMBERED_MAX {
             self.lost.pop_front();
         }
@@ -89,19 +98,29 @@ impl Registry {
         })
     }
 
-    /// Returns the slots of the TaskManagers that do not drain.
-    pub fn staying_slots(&self) -> impl Iterator<Item = (SlotId, &SlotState)> {
-        self.slots().filter(|(slot, _)| !self.known[&slot.task_manager].is_draining())
+    /// Returns whether a job has to leave a TaskManager that cannot reach its storage.
+    fn is_evacuated(&self, job: JobId, from: &TaskManager) -> bool {
+        from.health.evacuates_any() && self.storages.get(&job).is_some_and(|storage| from.health.evacuates(storage))
     }
 
-    /// Lists the slots that jobs hold on TaskManagers that do not drain, ordered by job and then by TaskManager.
+    /// Returns the slots of the TaskManagers that do not drain, except those that their jobs have to leave.
+    pub fn staying_slots(&self) -> impl Iterator<Item = (SlotId, &SlotState)> {
+        self.slots().filter(|(slot, state)| {
+            let known = &self.known[&slot.task_manager];
+            !known.is_draining() && !state.holder().is_some_and(|job| self.is_evacuated(job, known))
+        })
+    }
+
+    /// Lists the slots that jobs hold and can keep, ordered by job and then by TaskManager.
     ///
     /// Every placement needs this list, so it is flat: a map for each of a thousand jobs would take milliseconds.
     pub fn held_slots(&self) -> Vec<HeldSlot<'_>> {
         let mut held = Vec::new();
         for (id, task_manager) in self.known.iter().filter(|(_, known)| !known.is_draining()) {
             for job in task_manager.slots.iter().filter_map(SlotState::holder) {
-                held.push(HeldSlot { job, task_manager: id });
+                if !self.is_evacuated(job, task_manager) {
+                    held.push(HeldSlot { job, task_manager: id });
+                }
             }
         }
 
@@ -167,6 +186,7 @@ impl TaskManager {
             named_job_slots: self.named_job_slots,
             slots_free: self.free(),
             is_draining: self.is_draining(),
+            health: Arc::clone(&self.health),
         }
     }
 }

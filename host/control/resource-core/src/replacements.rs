@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use millrace_types::{JobId, TenantId, Timestamp};
 
 use crate::event::KeptSlots;
+use crate::health::Storage;
 use crate::solve::{Assignment, Demand, Problem, solve};
 
 /// How long slots stay reserved for a job that does not come, or no longer fits.
@@ -17,6 +18,8 @@ pub const RESERVATION_MS_MAX: u64 = 120_000;
 #[derive(Debug)]
 struct Replacement {
     slots: KeptSlots,
+    /// The storage of the replaced job.
+    storage: Option<Storage>,
     /// The total that the new version needs, if it waits for additional slots.
     wanted: Option<u32>,
     has_ended: bool,
@@ -42,9 +45,11 @@ impl Replacement {
 }
 
 impl Replacements {
-    pub fn begin(&mut self, now: Timestamp, change: JobId, slots: KeptSlots) {
+    pub fn begin(&mut self, now: Timestamp, change: JobId, slots: KeptSlots, storage: Option<Storage>) {
+        // A change begins again at each of its steps, also after the replaced job has ended.
+        let storage = storage.or_else(|| self.storage_of(change).cloned());
         let expires_at = now.plus_ms(RESERVATION_MS_MAX);
-        self.0.insert(change, Replacement { slots, wanted: None, has_ended: false, expires_at });
+        self.0.insert(change, Replacement { slots, storage, wanted: None, has_ended: false, expires_at });
     }
 
     pub fn want(&mut self, change: JobId, count: u32) {
@@ -58,7 +63,7 @@ impl Replacements {
         let (Some(ended), Some(running)) = (self.0.remove(&change), running) else { return };
         let slots = KeptSlots { jobs: vec![running], ..ended.slots };
         let expires_at = now.plus_ms(RESERVATION_MS_MAX);
-        self.0.insert(change, Replacement { slots, wanted: None, has_ended: true, expires_at });
+        self.0.insert(change, Replacement { slots, storage: ended.storage, wanted: None, has_ended: true, expires_at });
     }
 
     /// Notes that a job has all the slots that it needs.
@@ -89,6 +94,14 @@ impl Replacements {
             replacement.expires_at > now
         });
         self.0.len() < before
+    }
+
+    pub fn changes(&self) -> impl Iterator<Item = JobId> {
+        self.0.keys().copied()
+    }
+
+    pub fn storage_of(&self, change: JobId) -> Option<&Storage> {
+        self.0.get(&change)?.storage.as_ref()
     }
 
     /// Returns the change that keeps slots for a job.

@@ -10,10 +10,13 @@
 //!   `cluster.evenly-spread-out-slots: false`).
 //! - Slots for named jobs come from the TaskManager that has given out the fewest. Each may offer thousands, so going by
 //!   id would put all jobs on one machine.
+//! - A job's slots lie at both ends of a broken link only if no other choice is found. Its tasks may not need that link.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_types::{JobId, SlotId, TaskManagerId};
+
+use crate::links::BrokenLinks;
 
 /// The slots that a job requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +45,9 @@ pub struct Problem {
     pub spared: BTreeMap<JobId, u32>,
     /// The TaskManagers that have compiled each job's code.
     pub warm: BTreeMap<JobId, BTreeSet<TaskManagerId>>,
+    /// The TaskManagers on which each job gets no slot.
+    pub excluded: BTreeMap<JobId, BTreeSet<TaskManagerId>>,
+    pub broken_links: BrokenLinks,
 }
 
 /// A slot quota, shared by the jobs of a tenant.
@@ -82,6 +88,10 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
         let is_named = problem.named_jobs.contains(&demand.job);
         let mut usable: Vec<_> =
             free.iter().filter(|slot| is_named || !problem.named_job_slots.contains(slot)).collect();
+        if let Some(excluded) = problem.excluded.get(&demand.job) {
+            usable.retain(|slot| !excluded.contains(&slot.task_manager));
+        }
+
         let of_job = problem.quotas.iter().filter(|quota| quota.jobs.contains(&demand.job));
         let spared = problem.spared.get(&demand.job).copied();
         let room = of_job.map(|quota| quota.room(&assignment, spared)).min().unwrap_or(usize::MAX).min(usable.len());
@@ -102,13 +112,28 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
             let load = if is_general { 0 } else { first_free[&slot.task_manager] };
             (!serving.contains(&slot.task_manager), is_general, !is_warm, load)
         });
-        let chosen: Vec<SlotId> = usable.into_iter().take(missing.min(room)).cloned().collect();
-        for slot in chosen {
+        for slot in choose(usable, missing.min(room), &serving, &problem.broken_links) {
             free.remove(&slot);
             assignment.insert(slot, demand.job);
         }
     }
     assignment
+}
+
+/// Takes slots in the order of preference, and avoids broken links if it can.
+fn choose(
+    mut usable: Vec<&SlotId>,
+    count: usize,
+    serving: &BTreeSet<TaskManagerId>,
+    links: &BrokenLinks,
+) -> Vec<SlotId> {
+    if !links.is_empty() {
+        usable.sort_by_key(|slot| (!serving.contains(&slot.task_manager), links.count_of(&slot.task_manager)));
+        if let Some(connected) = links.choose(&usable, count, serving) {
+            return connected;
+        }
+    }
+    usable.into_iter().take(count).cloned().collect()
 }
 
 /// Returns the lowest index on each TaskManager among sorted slots. Slots fill up from the front, so it shows the load.

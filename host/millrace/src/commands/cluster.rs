@@ -1,14 +1,15 @@
 //! `millrace cluster`: the group of JobManagers.
 
 mod backups;
+mod status;
 
 use anyhow::{Context, Result};
 use millrace_client::ClientError;
-use millrace_client::api::{GroupInfo, MemberInfo, NewAddresses, NewMember};
+use millrace_client::api::{NewAddresses, NewMember};
 
 use crate::cli::{Cluster, ClusterAction, MemberArgs};
-use crate::commands::{client, print_json};
-use crate::progress::{plural, println_stdout};
+use crate::commands::client;
+use crate::progress::println_stdout;
 use crate::roles::parse_addresses;
 
 /// The REST port of a member if none is specified.
@@ -16,14 +17,7 @@ const REST_PORT: &str = "8081";
 
 pub(crate) async fn run(options: Cluster) -> Result<()> {
     match options.action {
-        ClusterAction::Status { cluster } => {
-            let group = client(&cluster)?.members().await?;
-            if cluster.json {
-                return print_json(&group);
-            }
-            show(&group);
-            Ok(())
-        }
+        ClusterAction::Status { cluster } => status::run(&client(&cluster)?, cluster.json).await,
         ClusterAction::Drain(options) => crate::commands::drain::run(options).await,
         ClusterAction::Backup { file, cluster } => backups::back_up(&file, &cluster).await,
         ClusterAction::Restore { file, data_dir, id } => backups::restore(&file, &data_dir, id),
@@ -72,36 +66,4 @@ fn addresses(member: &MemberArgs) -> Result<(String, String)> {
     let found = parse_addresses(&member.address, REST_PORT);
     let found = found.with_context(|| format!("{} is not HOST:RPC_PORT[:REST_PORT]", member.address))?;
     Ok((found.rpc, found.rest))
-}
-
-fn show(group: &GroupInfo) {
-    match group.leader {
-        Some(leader) => println_stdout(&format!("Member {leader} leads (term {}).", group.term)),
-        None => println_stdout(&format!(
-            "Member {} sees no leader: check that a majority of members are running and can reach each other.",
-            group.answered_by
-        )),
-    }
-    for member in &group.members {
-        println_stdout(&line(member));
-    }
-    let (spoken, newest) = (group.cluster_version, group.newest_version);
-    if newest > spoken {
-        println_stdout(&format!("Protocol version {spoken}. It becomes {newest} once all processes are upgraded."));
-    } else if spoken > 0 {
-        println_stdout(&format!("Protocol version {spoken}."));
-    }
-}
-
-fn line(member: &MemberInfo) -> String {
-    let or_none = |address: &str| if address.is_empty() { "no address".to_owned() } else { address.to_owned() };
-    let state = match (member.reachable, member.lag) {
-        (Some(false), _) => "not reached".to_owned(),
-        (_, Some(0)) => "up to date".to_owned(),
-        (_, Some(lag)) => format!("{} behind", plural(lag, "entry", "entries")),
-        _ => String::new(),
-    };
-    format!("{:<4} {:<8} {:<24} {:<24} {state}", member.id, member.role, or_none(&member.rpc), or_none(&member.rest))
-        .trim_end()
-        .to_owned()
 }

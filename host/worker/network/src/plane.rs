@@ -17,6 +17,7 @@ use std::time::Duration;
 use millrace_protocol::ChannelId;
 use millrace_types::TaskManagerId;
 use millrace_wire::ID_BYTES_MAX;
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -46,6 +47,9 @@ use shared::Shared;
 
 /// Time that a closing data plane waits for sent data to arrive.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a probe waits for another TaskManager. TCP repeats a lost first packet twice in this time.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A data plane's counts of open connections, open channels and refusals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -98,7 +102,9 @@ impl DataPlane {
         let listener = std::net::TcpListener::bind(&options.listen).map_err(refused)?;
         listener.set_nonblocking(true).map_err(refused)?;
         let bound = listener.local_addr().map_err(refused)?;
-        let address = advertised(bound, options.advertised_host.as_deref())?;
+        let mut reached = bound;
+        reached.set_port(options.advertised_port.unwrap_or(bound.port()));
+        let address = advertised(reached, options.advertised_host.as_deref())?;
         let listener = {
             let _entered = runtime.enter();
             TcpListener::from_std(listener).map_err(refused)?
@@ -156,6 +162,23 @@ impl DataPlane {
             }
         }
         Ok(senders)
+    }
+
+    /// Connects to another TaskManager and closes the connection again, to find out whether records would reach it.
+    ///
+    /// # Errors
+    /// Why the TaskManager was not reached.
+    pub async fn probe(&self, peer: &TaskManagerId, address: &str) -> Result<(), String> {
+        let shared = &self.0.shared;
+        match tokio::time::timeout(PROBE_TIMEOUT, dial::dial(&shared.options.tls, &shared.id, peer, address)).await {
+            Ok(Ok(mut stream)) => {
+                // The peer has answered, so a failed goodbye does not matter.
+                let _ = tokio::time::timeout(PROBE_TIMEOUT, stream.shutdown()).await;
+                Ok(())
+            }
+            Ok(Err(fault)) => Err(format!("{address}: {fault}")),
+            Err(_) => Err(format!("{address} has not answered within {} s", PROBE_TIMEOUT.as_secs())),
+        }
     }
 
     pub fn stats(&self) -> DataPlaneStats {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_network::{DataPlane, Exchange};
 use millrace_sandbox::{ProcessLoad, Sandbox, process_use};
-use millrace_storage::{LocalCopies, LocalStats};
+use millrace_storage::{LocalCopies, LocalStats, StorageProbe};
 use millrace_task_core::StaleCounts;
 use millrace_types::{BATCH_BYTES, LogTail};
 
@@ -50,6 +50,7 @@ pub(crate) struct Gauges {
     pub stale: StaleCounts,
     pub tasks: LiveTasks,
     pub load: ProcessLoad,
+    pub storage: StorageProbe,
 }
 
 impl Gauges {

@@ -74,7 +74,8 @@ impl TaskManagerHandle {
 
     /// Answers a question without disturbing the tasks. A flame graph takes as long as its request says.
     pub async fn ask(&self, question: Question) -> Answer {
-        self.0.gauges.tasks.answer(question).await
+        let gauges = &self.0.gauges;
+        gauges.tasks.answer(question, &gauges.storage, gauges.data.as_ref()).await
     }
 
     /// Returns the `host:port` at which this TaskManager receives records; `None` if it has no data plane.

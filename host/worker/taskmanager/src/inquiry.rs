@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use millrace_network::DataPlane;
 use millrace_protocol::{Answer, Question};
+use millrace_storage::StorageProbe;
 use millrace_types::AttemptId;
 
 use crate::flame;
 use crate::metrics::TaskMetrics;
-use crate::peek;
+use crate::{peek, probes};
 
 /// The metrics of the running tasks. Cheap to clone; all clones share one map.
 #[derive(Debug, Clone, Default)]
@@ -40,7 +42,7 @@ impl LiveTasks {
     }
 
     /// Answers a question. Sampling stacks or records takes as long as the request says.
-    pub(crate) async fn answer(&self, question: Question) -> Answer {
+    pub(crate) async fn answer(&self, question: Question, storage: &StorageProbe, data: Option<&DataPlane>) -> Answer {
         match question {
             Question::Stats => {
                 let tasks = self.which(|_| true);
@@ -64,6 +66,9 @@ impl LiveTasks {
                 Answer::RecentInput(inputs)
             }
             Question::Sees(path) => Answer::Sees(tokio::fs::try_exists(path).await.unwrap_or_default()),
+            Question::ProbeStorage(location) => probes::storage(storage, &location).await,
+            Question::ProbeLinks(peers) => probes::links(data, peers).await,
+            Question::Clock => probes::clock(),
         }
     }
 }

@@ -27,6 +27,7 @@ mod open_instances;
 mod options;
 mod peek;
 mod prefetch;
+mod probes;
 mod rates;
 mod recent_input;
 mod remote;

@@ -12,6 +12,7 @@ use millrace_protocol::{
 };
 use millrace_sandbox::{ProcessLoad, Sandbox};
 use millrace_state::{DiskOptions, StateLimits};
+use millrace_storage::StorageProbe;
 use millrace_task_core::{EpochFence, SlotTable, StaleCounts, StaleReason, TimerLimits};
 use millrace_types::{AllocationId, AttemptId, ExecutionState, Failure, FailureKind, LeaderEpoch};
 use tokio::sync::{mpsc, watch};
@@ -116,8 +117,19 @@ impl TaskManager {
         let process_log = options.process_log.clone();
         let stale_counts = stale.clone();
         let load = ProcessLoad::default();
-        let gauges =
-            Gauges { logs, process_log, exchange, data, sandbox, local_state, stale: stale_counts, tasks: live, load };
+        let storage = StorageProbe::new(&options.storage);
+        let gauges = Gauges {
+            logs,
+            process_log,
+            exchange,
+            data,
+            sandbox,
+            local_state,
+            stale: stale_counts,
+            tasks: live,
+            load,
+            storage,
+        };
         let (inbound, messages) = mpsc::channel(INBOUND_MAX);
         let (stopping, stopped) = watch::channel(false);
         let id = options.id.clone();

@@ -188,6 +188,9 @@ impl World {
             ResourceCommand::NotifyDraining { job, allocations, draining } => {
                 self.send_to_job(job, JobInput::SlotsDraining { allocations, draining });
             }
+            ResourceCommand::NotifyUnusable { job, allocations, reason } => {
+                self.send_to_job(job, JobInput::SlotsUnusable { allocations, reason });
+            }
             ResourceCommand::NotifyShortage { job, needed, free, total } => {
                 self.send_to_job(job, JobInput::SlotShortage { needed, free, total });
             }

@@ -5,6 +5,7 @@ import type { ConfigEntry, MemberInfo, GroupInfo } from "../../api/types";
 import { formatCount, plural } from "../../format/numbers";
 import { formatDuration } from "../../format/times";
 import { href, navigate, type Route } from "../../router";
+import { formatSkew, HealthBadge, HealthProblems } from "../../ui/Health";
 import { LogFiles } from "../../ui/LogFiles";
 import { MetricCharts } from "../../ui/MetricCharts";
 import { KeyValues, Panel, Stat } from "../../ui/parts";
@@ -50,11 +51,12 @@ function Group({ found }: { found: GroupInfo }) {
         <Stat label="Applied">{formatCount(found["applied-index"])}</Stat>
       </dl>
       {found.leader === null && <p className="banner tone-bad" role="alert">There is no leader. Electing one requires a majority of the voters to be reachable. Jobs continue to run.</p>}
+      <HealthProblems processes={found.members.map(({ id, health }) => ({ name: `Member ${id}`, health }))} />
       <Panel title="Raft group" flush>
         <div className="scroll-x" tabIndex={0} role="group" aria-label="Raft group (scrollable)">
           <table className="table" aria-label="Members">
             <thead>
-              <tr><th scope="col">Member</th><th scope="col">Role</th><th scope="col">REST</th><th scope="col">RPC</th><th scope="col" className="num">Lag, entries</th><th scope="col" className="num">Last response</th><th scope="col">Reachable</th></tr>
+              <tr><th scope="col">Member</th><th scope="col">Role</th><th scope="col">REST</th><th scope="col">RPC</th><th scope="col" className="num">Lag, entries</th><th scope="col" className="num">Last response</th><th scope="col">Reachable</th><th scope="col">Health</th><th scope="col" className="num">Clock</th></tr>
             </thead>
             <tbody>
               {found.members.map((member) => <MemberRow key={member.id} member={member} here={member.id === found["answered-by"]} />)}
@@ -82,6 +84,8 @@ function MemberRow({ member, here }: { member: MemberInfo; here: boolean }) {
       <td className="num">{formatCount(member.lag)}</td>
       <td className="num">{member["last-answer-ms"] === null ? "–" : `${formatDuration(member["last-answer-ms"])} ago`}</td>
       <td><span style={member.reachable === false ? { color: "var(--m-bad)", fontWeight: 600 } : undefined}>{reachable}</span></td>
+      <td><HealthBadge health={member.health} /></td>
+      <td className="num">{formatSkew(member.health)}</td>
     </tr>
   );
 }

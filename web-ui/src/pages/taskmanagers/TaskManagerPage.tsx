@@ -5,6 +5,7 @@ import type { AllocatedSlot, TaskManagerDetails } from "../../api/types";
 import { formatBytes, formatCount, plural } from "../../format/numbers";
 import { formatAgo } from "../../format/times";
 import { href, Link, navigate, type Route } from "../../router";
+import { formatSkew, HealthBadge } from "../../ui/Health";
 import { LogFiles } from "../../ui/LogFiles";
 import { MetricCharts } from "../../ui/MetricCharts";
 import { KeyValues, Meter, Panel } from "../../ui/parts";
@@ -64,6 +65,8 @@ function Details({ details }: { details: TaskManagerDetails }) {
       </Panel>
       <Panel title="Process">
         <KeyValues entries={[
+          ["Health", <span key="health"><HealthBadge health={details.health} /> {details.health?.problems.join(". ")}</span>],
+          ["Clock, against the leader's", formatSkew(details.health)],
           ["Path", details.path],
           ["Data port", details.dataPort > 0 ? String(details.dataPort) : "none: all in one process"],
           ["Cores", String(hardware.cpuCores)],

@@ -4,6 +4,7 @@ import type { TaskManagerInfo } from "../../api/types";
 import { formatBytes, formatCount, formatShare } from "../../format/numbers";
 import { formatAgo } from "../../format/times";
 import { Link } from "../../router";
+import { HealthBadge, HealthProblems } from "../../ui/Health";
 import { Panel, Stat } from "../../ui/parts";
 import { useSearch } from "../../ui/search";
 import { Notice, Shown } from "../../ui/states";
@@ -41,6 +42,7 @@ function All({ taskManagers }: { taskManagers: readonly TaskManagerInfo[] }) {
   const available = sum(taskManagers, (one) => one.hardware.freeMemory);
   const columns: Column<TaskManagerInfo>[] = [
     { key: "id", label: "Id", cell: (one) => <Link to={["taskmanager", one.id]} className="ellipsis" title={one.path}>{one.id}</Link> },
+    { key: "health", label: "Health", cell: (one) => <HealthBadge health={one.health} /> },
     { key: "slots", label: "Slots in use", numeric: true, cell: (one) => `${one.slotsNumber - one.freeSlots} of ${one.slotsNumber}` },
     { key: "tasks", label: "Tasks", numeric: true, cell: (one) => formatCount(one.assignedTasks) },
     { key: "cpu", label: "Cores", numeric: true, cell: (one) => one.hardware.cpuCores },
@@ -56,6 +58,7 @@ function All({ taskManagers }: { taskManagers: readonly TaskManagerInfo[] }) {
         <Stat label="Cores">{formatCount(sum(taskManagers, (one) => one.hardware.cpuCores))}</Stat>
         <Stat label="Memory free" note={`of ${formatBytes(memory)}, ${formatShare(memory === 0 ? 0 : available / memory)}`}>{formatBytes(available)}</Stat>
       </dl>
+      <HealthProblems processes={taskManagers.map(({ id, health }) => ({ name: id, health }))} />
       <SlotMap taskManagers={taskManagers} />
       <Panel title="All TaskManagers" flush>
         {search}

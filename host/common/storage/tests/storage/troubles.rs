@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_http::s3::{Keys, sign};
-use millrace_storage::{CheckpointStore, S3Options, StorageAccess};
+use millrace_storage::{CheckpointStore, S3Options, StorageAccess, StorageLocation, StorageProbe};
 use millrace_test_http::{Bucket, Trouble};
 use object_store::aws::{AwsAuthorizer, AwsCredential};
 use object_store::client::HttpRequestBody;
@@ -175,4 +175,30 @@ fn signatures_equal_those_of_object_store() {
         sign(&mut request, &keys, "eu-west-1", expected.headers()["x-amz-date"].to_str().unwrap()).unwrap();
         assert_eq!(request.headers(), expected.headers(), "{url}");
     }
+}
+
+#[tokio::test]
+async fn a_probe_fails_on_errors_and_denied_writes_but_not_on_throttling() {
+    let bucket = Bucket::start().await;
+    let (access_key, secret_key) = (Some("id".to_owned()), Some("key".to_owned()));
+    let options = S3Options { endpoint: Some(bucket.origin.clone()), access_key, secret_key, ..S3Options::default() };
+    let probe = StorageProbe::new(&StorageAccess::new(options, std::env::temp_dir()));
+    let location = StorageLocation::parse("s3://bucket/cluster").unwrap();
+    let note = location.join("note");
+
+    for _ in 0..2 {
+        assert_eq!((probe.probe(&location).await, probe.probe_writing(&note).await), (Ok(None), Ok(())));
+    }
+
+    bucket.disturb(|request| (!request.is("GET", "list-type")).then(|| Trouble::error(403, "AccessDenied")));
+    assert_eq!(probe.probe(&location).await, Ok(None), "only missing objects may be denied");
+    assert!(probe.probe_writing(&note).await.unwrap_err().contains("cannot be written"));
+
+    for (status, code) in [(403, "InvalidAccessKeyId"), (404, "NoSuchBucket")] {
+        bucket.disturb(move |_| Some(Trouble::error(status, code)));
+        assert!(probe.probe(&location).await.is_err(), "{code}");
+    }
+
+    bucket.disturb(|_| Some(Trouble::error(503, "SlowDown")));
+    assert_eq!(probe.probe(&location).await, Ok(None));
 }

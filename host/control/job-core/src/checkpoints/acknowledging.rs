@@ -77,6 +77,7 @@ impl Coordinator {
     fn declined(&mut self, job: &mut Job, id: CheckpointId, task: Task, why: &str, out: &mut Vec<Command>) {
         let waits = |pending: &Pending| pending.awaited.contains(&task);
         if self.pending.get(&id).is_some_and(waits) {
+            self.failed_on.clone_from(&job.subtask(task).task_manager);
             self.checkpoint_failed(job, id, why, out);
         } else {
             job.drop_message(DropReason::UnknownCheckpoint);

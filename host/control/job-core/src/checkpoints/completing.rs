@@ -169,12 +169,16 @@ impl Coordinator {
                     out.push(Command::ReadPointer { checkpoint: *id });
                 }
                 Stage::Reading(..) => {}
-                _ if pending.deadline <= now => late.push((*id, pending.awaited.len(), pending.barrier.triggered_at)),
+                _ if pending.deadline <= now => {
+                    let silent = pending.awaited.first().and_then(|task| job.subtask(*task).task_manager.clone());
+                    late.push((*id, pending.awaited.len(), silent, pending.barrier.triggered_at));
+                }
                 _ => {}
             }
         }
         self.upgrade_overdue(job, out);
-        for (id, missing, triggered_at) in late {
+        for (id, missing, silent, triggered_at) in late {
+            self.failed_on = silent;
             let have = if missing == 1 { "has" } else { "have" };
             let tasks = counted(missing, "task");
             let mut why = format!("it was not complete after {timeout_ms} ms: {tasks} {have} not acknowledged it");
@@ -239,6 +243,7 @@ impl Coordinator {
     /// Counts a completed checkpoint as a success, and tells the tasks to commit it.
     fn announce(&mut self, job: &Job, pending: &Pending, out: &mut Vec<Command>) {
         self.failures = 0;
+        self.failed_on = None;
         self.until_recovered = self.until_recovered.saturating_sub(1);
 
         let id = pending.barrier.checkpoint;

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use millrace_graph::JobGraph;
 use millrace_protocol::{SnapshotStats, SubtaskSnapshot};
-use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, ProtocolVersion, SnapshotKind, Timestamp};
+use millrace_types::{
+    AttemptId, Barrier, CheckpointId, Failure, ProtocolVersion, SnapshotKind, TaskManagerId, Timestamp,
+};
 
 use super::completed::{CompletedCheckpoint, StoredCheckpoint};
 use super::garbage::Garbage;
@@ -164,6 +166,8 @@ pub(crate) struct Coordinator {
     pub failures: u32,
     /// Number of checkpoints until the job has got over its last failure.
     pub until_recovered: u32,
+    /// The TaskManager of the task that the last checkpoint has failed on, if it has failed.
+    pub failed_on: Option<TaskManagerId>,
     /// The job's failure, set when too many checkpoints have failed in a row.
     pub exhausted: Option<Failure>,
     /// Whether a checkpoint is wanted without waiting for the interval.
@@ -199,6 +203,7 @@ impl Coordinator {
             ids: IdBlock::new(spec.recorded_checkpoint, used),
             pending: BTreeMap::new(),
             // An earlier leader may have seen the job fail.
+            failed_on: None,
             until_recovered: u32::from(!restored.is_empty()),
             retained: restored,
             claimed,

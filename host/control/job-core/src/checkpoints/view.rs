@@ -14,6 +14,9 @@ use super::completed::{CompletedCheckpoint, VertexStats};
 use super::options::CheckpointOptions;
 use super::summary::Stats;
 
+/// How long a checkpoint makes no progress before users are told.
+const HANGING_AFTER_MS: u64 = 25_000;
+
 /// Status of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
@@ -188,6 +191,17 @@ impl CheckpointsView {
             progressed_at: None,
             backfill: Backfill::None,
         }
+    }
+
+    /// Returns the oldest checkpoint in progress if it hangs, with the milliseconds since its last progress. A job with
+    /// large state gets more time, as far as its last checkpoint has shown the need.
+    pub fn hanging(&self, now: Timestamp) -> Option<(&CheckpointView, u64)> {
+        let oldest = self.history.iter().rev().find(|view| view.status == CheckpointStatus::InProgress)?;
+        let progressed_at = oldest.acknowledged_at.max(self.progressed_at).unwrap_or_default().max(oldest.triggered_at);
+
+        let usual_ms = self.latest_completed.as_ref().map_or(0, |latest| latest.duration_ms(now));
+        let silent_ms = now.since_ms(progressed_at);
+        (silent_ms >= HANGING_AFTER_MS.max(usual_ms.saturating_mul(2))).then_some((oldest, silent_ms))
     }
 
     /// Returns a checkpoint by its number, if it is still kept.

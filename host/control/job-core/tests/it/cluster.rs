@@ -226,6 +226,9 @@ impl Cluster {
                 self.queue_for_job(Input::TaskManagerLost { task_manager, reason });
             }
             Ordered::NotifySlotsLost { allocations, .. } => self.queue_for_job(Input::SlotsLost(allocations)),
+            Ordered::NotifyUnusable { allocations, reason, .. } => {
+                self.queue_for_job(Input::SlotsUnusable { allocations, reason });
+            }
             Ordered::NotifyDraining { allocations, draining, .. } => {
                 self.queue_for_job(Input::SlotsDraining { allocations, draining });
             }

@@ -4,6 +4,7 @@
 mod adopting;
 mod alignment;
 mod autoscaling;
+mod avoiding;
 mod cancelling;
 mod checkpoint_properties;
 mod checkpoints;

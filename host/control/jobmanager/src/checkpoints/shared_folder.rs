@@ -1,10 +1,9 @@
-//! Checks that TaskManagers see the folder for a job's checkpoints.
+//! Checks that some TaskManager sees the folder for a job's checkpoints.
 //!
-//! A local path may mean a different folder on another machine: tasks would then write state that no other machine
-//! finds. This check rejects such a job at submission. For TaskManagers that register later, and for savepoints, the
-//! problem shows when the first checkpoint is completed (`checkpoint_files.rs`).
+//! A local path may mean a different folder on another machine. If that is so on all of them, the option is wrong, and the
+//! job is rejected at once. Otherwise the job just keeps away from those machines (`probes/storage.rs`).
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,10 +13,10 @@ use millrace_storage::{StorageAccess, StorageLocation};
 use crate::error::{DispatcherError, lost_task};
 use crate::resources::gateway::Gateways;
 
-/// How long TaskManagers may take to answer. Those that do not answer are ignored.
+/// How long TaskManagers may take to answer. One that does not answer may see the folder.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Refuses a local folder that a TaskManager does not see. Creates the folder if it is missing.
+/// Refuses a local folder that no TaskManager sees. Creates the folder if it is missing.
 pub(crate) async fn check(
     storage: &StorageAccess,
     gateways: &Gateways,
@@ -28,15 +27,17 @@ pub(crate) async fn check(
     if task_managers.is_empty() {
         return Ok(());
     }
-    let probe = Probe::create(storage, folder, path.join(format!("probe-{:016x}", rand::random::<u64>()))).await?;
-    let question = &Question::Sees(probe.0.to_string_lossy().into_owned());
+    let probe = ProbeFile::create(storage, path).await?;
+    let question = &probe.question();
     let asked = task_managers.into_iter().map(|(id, gateway)| async move {
         let answer = gateway.ask(question, ANSWER_TIMEOUT).await;
         (id, answer)
     });
     let answers = join_all(asked).await;
     drop(probe);
-    match answers.iter().find(|(_, answer)| matches!(answer, Ok(Answer::Sees(false)))) {
+
+    let is_seen_by_none = answers.iter().all(|(_, answer)| matches!(answer, Ok(Answer::Sees(false))));
+    match answers.first().filter(|_| is_seen_by_none) {
         None => Ok(()),
         Some((id, _)) => Err(DispatcherError::Invalid(format!(
             "checkpoints need shared storage: TaskManager {id} does not see the JobManager's directory {folder}. Set \
@@ -46,12 +47,19 @@ pub(crate) async fn check(
 }
 
 /// An empty file that is deleted on drop.
-struct Probe(PathBuf);
+pub(crate) struct ProbeFile(PathBuf);
 
-impl Probe {
-    async fn create(storage: &StorageAccess, folder: &StorageLocation, path: PathBuf) -> Result<Self, DispatcherError> {
+impl ProbeFile {
+    /// Returns the question whether a TaskManager sees this file.
+    pub(crate) fn question(&self) -> Question {
+        Question::Sees(self.0.to_string_lossy().into_owned())
+    }
+
+    /// Also creates the folder if it is missing.
+    pub(crate) async fn create(storage: &StorageAccess, folder: &Path) -> Result<Self, DispatcherError> {
+        let path = folder.join(format!("probe-{:016x}", rand::random::<u64>()));
         let storage = storage.clone();
-        let folder = folder.clone();
+        let folder = StorageLocation::from(folder);
         let creating = move || {
             storage.create(&folder).map_err(|error| {
                 let remedy = error.remedy().unwrap_or_default();
@@ -70,7 +78,7 @@ impl Probe {
     }
 }
 
-impl Drop for Probe {
+impl Drop for ProbeFile {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(&self.0) {
             tracing::warn!(path = %self.0.display(), %error, "an empty probe file could not be deleted");

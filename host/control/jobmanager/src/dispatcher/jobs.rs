@@ -12,8 +12,8 @@ use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
 use millrace_types::{
-    BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp, Warning,
-    WarningCode,
+    BundleId, Failure, FailureKind, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp,
+    Warning, WarningCode,
 };
 use tokio::time::Instant;
 
@@ -94,6 +94,11 @@ impl JobInfo {
     }
 }
 
+/// Marks a failed request to the storage as temporary. A change then tries again, instead of leaving its job stopped.
+fn as_outage(failure: Failure) -> Failure {
+    if failure.kind == FailureKind::Checkpoint { Failure { kind: FailureKind::Storage, ..failure } } else { failure }
+}
+
 impl TenantDispatcher {
     /// Runs a bundle. When this returns, the job is in the metadata log and survives the client and this process.
     pub async fn run(&self, id: &BundleId, request: RunRequest) -> Result<Submitted, DispatcherError> {
@@ -144,7 +149,7 @@ impl TenantDispatcher {
         claims::check_alignment(&plan.stream_graph, checkpoints.unaligned)?;
         let folder = start::checkpoint_folder(&services.options, &settings, (&self.tenant, job)).await?;
         if checkpoints.interval_ms.is_some() {
-            shared_folder::check(&services.options.storage, &services.gateways, &folder.parent()).await?;
+            self.check_folder_is_shared(&folder, request.replaces.is_some()).await?;
         }
         let from = start_from.as_ref().map(|start| &*start.from.checkpoint);
         let is_new = services.records.state().job(&self.tenant, job).is_none();
@@ -156,12 +161,11 @@ impl TenantDispatcher {
         if is_new && request.job.is_some() && !goes_on {
             kept::check_unused(&services.options.storage, &folder).await?;
         }
-        let mut starts = match is_new {
-            true => {
-                let run = (request.args.as_slice(), &env, parallelism);
-                self.decide_starts(job, (&plan, run), from, &folder, checkpoints.interval_ms.is_some()).await?
-            }
-            false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
+        let mut starts = if is_new {
+            let run = (request.args.as_slice(), &env, parallelism);
+            self.decide_starts(job, (&plan, run), from, &folder, checkpoints.interval_ms.is_some()).await?
+        } else {
+            SourceStarts::read(&services.options.storage, &folder).await.map_err(as_outage)?.unwrap_or_default()
         };
         let foreign = from.filter(|_| saved_by.is_some_and(|job| self.job(job).is_err()));
         starts.notes.extend(foreign.and_then(warnings::of_foreign));
@@ -224,6 +228,19 @@ impl TenantDispatcher {
         Ok(Submitted { job, notes })
     }
 
+    async fn check_folder_is_shared(
+        &self,
+        folder: &StorageLocation,
+        is_successor: bool,
+    ) -> Result<(), DispatcherError> {
+        let services = &self.services;
+        // A successor waits for the cluster's storage to return. Its refusal would leave nothing running.
+        if is_successor && folder.is_within(&services.options.checkpoint_dir) {
+            return Ok(());
+        }
+        shared_folder::check(&services.options.storage, &services.gateways, &folder.parent()).await
+    }
+
     /// If a run starts from the name of a stored savepoint, replaces the name by its location.
     async fn locate_savepoint(&self, request: &mut RunRequest) {
         if let Some(path) = request.options.get_mut(RECOVERY_PATH).filter(|path| !path.contains('/'))
@@ -281,8 +298,14 @@ impl TenantDispatcher {
             default_parallelism,
             graph_digest: plan.graph_digest,
         };
-        let starts = SourceStarts::decide(job, &plan.job_graph, from, &policy, &code).await?;
-        starts.write(&services.options.storage, folder, is_checkpointed).await?;
+        let starts = match SourceStarts::decide(job, &plan.job_graph, from, &policy, &code).await {
+            // A source that reads a stream fails with the cluster's storage.
+            Err(failure) if failure.kind == FailureKind::Connector && services.own_storage.fails_now().await => {
+                return Err(Failure { kind: FailureKind::Storage, ..failure });
+            }
+            decided => decided?,
+        };
+        starts.write(&services.options.storage, folder, is_checkpointed).await.map_err(as_outage)?;
         Ok(starts)
     }
 

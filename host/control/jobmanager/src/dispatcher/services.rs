@@ -11,6 +11,7 @@ use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
 use crate::job_master::launcher::Launcher;
 use crate::leadership::control_server::ControlServerSlot;
+use crate::leadership::own_storage::OwnStorage;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
@@ -19,6 +20,7 @@ use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
 use crate::planning::runtime_store::RuntimeStore;
+use crate::probes::Probes;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
@@ -36,6 +38,8 @@ pub(crate) struct JobServices {
     pub(crate) folders: FolderUsers,
     pub(crate) gateways: Gateways,
     pub(crate) resources: ResourceManager,
+    pub(crate) probes: Probes,
+    pub(crate) own_storage: OwnStorage,
     pub(crate) registry: JobRegistry,
     /// The unfinished jobs that have no JobMaster yet.
     pub(crate) unready: UnreadyJobs,
@@ -53,7 +57,7 @@ pub(crate) struct JobServices {
 
 millrace_types::prove_once!(JobServices {
     options, records, bundles, runtimes, planner, folders, gateways, resources, registry, unready, operations, launcher,
-    monitoring, calls, quotas, catalogs, runtime
+    probes, own_storage, monitoring, calls, quotas, catalogs, runtime
 }: Send + Sync);
 
 /// The sources of metrics, flame graphs, logs and usage.

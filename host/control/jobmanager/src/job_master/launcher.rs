@@ -28,6 +28,7 @@ use crate::job::registry::{JobEntry, JobRegistry};
 use crate::job::results::{Results, collects};
 use crate::job::views::live_tasks;
 use crate::monitoring::traces::Traces;
+use crate::probes::Probes;
 use crate::records::Records;
 use crate::waiting_callers::WaitingCallers;
 use crate::{clock, shell};
@@ -41,6 +42,7 @@ pub(crate) struct Launcher {
     pub(crate) operations: Operations,
     pub(crate) registry: JobRegistry,
     pub(crate) traces: Traces,
+    pub(crate) probes: Probes,
     pub(crate) turns: Arc<Turns>,
     pub(crate) callers: WaitingCallers,
     pub(crate) results_bytes_max: usize,
@@ -103,11 +105,13 @@ impl Launcher {
         };
         let announcement = ResourceInput::JobAnnounced { job: spec.job, profile: self.profile_of(&spec) };
         let code = ResourceInput::CodeAnnounced { job: spec.job, code: job_master.code() };
+        let storage = self.probes.job_began(&spec);
         let running = tokio::spawn(async move {
             // This has to precede the reports of TaskManagers, even if the ResourceManager is busy.
             job_master.inbox.send(Input::Start).await;
-            job_master.deployer.send_to_resources(announcement).await;
-            job_master.deployer.send_to_resources(code).await;
+            for input in [announcement, code].into_iter().chain(storage) {
+                job_master.deployer.send_to_resources(input).await;
+            }
             shell::run(&mut job_master, &mut inputs).await;
         });
         tokio::spawn(self.clone().supervise(spec, running));
@@ -129,6 +133,7 @@ impl Launcher {
         let ended = running.await;
         // Release any slots that the JobMaster missed, such as those in late reports of an earlier leader's tasks.
         self.deployer.send_to_resources(ResourceInput::JobGone { job: spec.job }).await;
+        self.probes.job_ended(spec.job);
         if let Err(fault) = ended
             && fault.is_panic()
         {

@@ -21,6 +21,7 @@ use crate::leadership::control_server::ControlServerSlot;
 use crate::leadership::group::Group;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::leading;
+use crate::leadership::own_storage::OwnStorage;
 use crate::options::JobManagerOptions;
 use crate::resources::gateway::TaskManagerGateway;
 use crate::resources::router;
@@ -54,6 +55,7 @@ impl JobManager {
         sandbox.memory_budget().use_quotas(move |tenant| tenants.state().quota(tenant, Quota::Memory));
 
         let member = Arc::new(Member {
+            storage: OwnStorage::new(&options, metadata.clone(), blobs.clone()),
             options: Arc::new(options),
             metadata,
             blobs,
@@ -68,6 +70,7 @@ impl JobManager {
         let leading = tokio::spawn(async move {
             tokio::select! {
                 () = leading::run(this.clone()) => {}
+                () = this.storage.watch() => {}
                 () = crate::housekeeping::forget_code(&this.metadata, &this.sandbox) => {}
             }
         });
@@ -86,7 +89,7 @@ impl JobManager {
 
     /// Returns the group that this JobManager is a member of.
     pub fn group(&self) -> Group {
-        Group::new(self.member.metadata.clone(), self.member.control_server.clone())
+        Group::new(self.member.metadata.clone(), self.member.control_server.clone(), self.member.storage.clone())
     }
 
     /// Waits until this process leads, and returns its services.

@@ -4,17 +4,30 @@ use millrace_metadata::{Backup, GroupStatus, MemberAddresses, MemberId, Metadata
 
 use crate::error::{DispatcherError, blocking};
 use crate::leadership::control_server::ControlServerSlot;
+use crate::leadership::own_storage::OwnStorage;
 
 /// The group of JobManagers as one of them sees it; cheap to clone.
 #[derive(Clone)]
 pub struct Group {
     metadata: MetadataHandle,
     server: ControlServerSlot,
+    storage: OwnStorage,
 }
 
 impl Group {
-    pub(crate) fn new(metadata: MetadataHandle, server: ControlServerSlot) -> Self {
-        Self { metadata, server }
+    pub(crate) fn new(metadata: MetadataHandle, server: ControlServerSlot, storage: OwnStorage) -> Self {
+        Self { metadata, server, storage }
+    }
+
+    /// Returns why this process cannot use the storage. May wait a few seconds for a probe.
+    pub async fn storage_problem(&self) -> Option<String> {
+        self.storage.problem().await
+    }
+
+    /// Like [`Self::storage_problem`], but also reports a storage that throttles even the probe.
+    pub async fn storage_obstacle(&self) -> Option<String> {
+        let problem = self.storage.problem().await;
+        problem.or_else(|| self.storage.is_throttled().then(|| "S3 is throttling its requests".to_owned()))
     }
 
     /// Returns the group's status. Only the leader knows the progress of the others. This process's own RPC address is
@@ -36,7 +49,7 @@ impl Group {
 
     /// Returns why the group cannot count on this member yet, so that no other member should be restarted.
     pub fn unreadiness(&self) -> Option<&'static str> {
-        self.metadata.unreadiness()
+        self.metadata.unreadiness().or_else(|| super::cluster_version::unreadiness(&self.metadata.state()))
     }
 
     /// Returns the contents of a backup file, with every decision that was acknowledged before this call.

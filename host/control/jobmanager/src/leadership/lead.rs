@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use crate::leadership::control_server::ControlServerSlot;
 use crate::leadership::ledger::beginning::Outdated;
+use crate::leadership::own_storage::OwnStorage;
 use crate::options::JobManagerOptions;
 use crate::resources::gateway::TaskManagerGateway;
 use crate::services::Services;
@@ -30,6 +31,7 @@ pub(crate) struct Member {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) metadata: MetadataHandle,
     pub(crate) blobs: BlobStore,
+    pub(crate) storage: OwnStorage,
     pub(crate) sandbox: Sandbox,
     pub(crate) lead: watch::Sender<Lead>,
     pub(crate) control_server: ControlServerSlot,

@@ -45,6 +45,7 @@ use crate::named_jobs::kept_slots;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
 use crate::planning::runtime_store::RuntimeStore;
+use crate::probes::Probes;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
@@ -192,11 +193,13 @@ async fn services(
     runtime: tokio::runtime::Handle,
 ) -> Result<Arc<Services>, DispatcherError> {
     let Member { options, metadata, blobs, sandbox, control_server, .. } = member;
+    member.storage.wait_for_mount().await;
     let writes = StorageWrites::default();
     let (epoch, ledger) = ledger::beginning::begin_epoch(options, metadata, blobs, &member.outdated, &writes).await?;
     let gateways = Gateways::new(lease);
     let registry = JobRegistry::default();
     let resources = ResourceManager::spawn(options.resources, epoch, gateways.clone(), registry.clone());
+    let probes = Probes::start(options, gateways.clone(), resources.clone());
     if let Some(driver) = options.driver.clone() {
         resources.drive(driver);
     }
@@ -233,6 +236,7 @@ async fn services(
         operations: operations.clone(),
         registry: registry.clone(),
         traces: Traces::start(&options.traces),
+        probes: probes.clone(),
         turns: Arc::default(),
         callers: streams.callers.clone(),
         results_bytes_max: options.results_bytes_max,
@@ -267,6 +271,8 @@ async fn services(
         folders,
         gateways,
         resources,
+        probes,
+        own_storage: member.storage.clone(),
         registry,
         unready,
         operations,

@@ -71,7 +71,10 @@ impl TenantNamedJobs {
         let mut found = Vec::new();
         for name in self.declaration_store().names(owner).await? {
             let declaration = self.declaration(owner, &name.name).await?;
-            found.push((name.name, declaration));
+            // A removal may have left an empty revision.
+            if declaration != Declaration::default() {
+                found.push((name.name, declaration));
+            }
         }
         Ok(found)
     }

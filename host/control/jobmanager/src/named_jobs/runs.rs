@@ -32,9 +32,11 @@ impl Jobs for TenantNamedJobs {
         let required = view.graph.vertices.iter().zip(&record.requirements);
         let waiting = || {
             let waiting = view.waiting.as_ref()?;
-            let quota =
-                self.dispatcher().quotas().waits_for_quota(&view).map(|quota| format!("; {quota}")).unwrap_or_default();
-            Some(format!("it {waiting}{quota}"))
+            let dispatcher = self.dispatcher();
+            match dispatcher.quotas().waits_for_quota(&view).or_else(|| dispatcher.waits_for_task_managers(&view)) {
+                Some(obstacle) => Some(format!("it {waiting}; {obstacle}")),
+                None => Some(format!("it {waiting}")),
+            }
         };
         let checkpoint = || Some(view.checkpoints.latest_failed.as_ref()?.failure.as_deref()?.to_owned());
         let interface = Interface::of(&record.submission);
@@ -89,14 +91,20 @@ impl TenantNamedJobs {
         declaration: &Declaration,
     ) -> Result<(), DispatcherError> {
         check_mandate()?;
-        self.declaration_store().write(name, read, declaration).await?;
+        let store = self.declaration_store();
+        self.service.late_writes.watch(&self.tenant, name, store.write(name, read, declaration)).await?;
         self.service.records.touch_storage(&self.tenant);
         Ok(())
     }
 
     pub(crate) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
         check_mandate()?;
-        self.declaration_store().remove(name).await?;
+        let (store, late_writes) = (self.declaration_store(), &self.service.late_writes);
+        let newest = late_writes.watch(&self.tenant, name, store.remove(name)).await?;
+        if store.is_in_s3() && late_writes.may_arrive(&self.tenant, name) {
+            // The abandoned write may be that of the revision after the newest one.
+            store.write(name, newest + 1, &Declaration::default()).await?;
+        }
         self.service.records.touch_storage(&self.tenant);
         Ok(())
     }

@@ -115,14 +115,20 @@ impl<'a> DeclarationStore<'a> {
         Ok(())
     }
 
-    /// Deletes a declaration. Old revisions go first, so that none of them ever becomes the newest.
-    pub(crate) async fn remove(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
-        let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(()) };
+    pub(crate) fn is_in_s3(&self) -> bool {
+        matches!(self.folder, StorageLocation::S3 { .. })
+    }
+
+    /// Deletes a declaration, and returns its newest revision. Old revisions go first, so that none of them ever becomes
+    /// the newest.
+    pub(crate) async fn remove(&self, name: &DeclaredName) -> Result<u64, DispatcherError> {
+        let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(0) };
         let mut revisions = revisions(&store, name).await?;
         revisions.sort_unstable();
-        for revision in revisions {
+        for revision in &revisions {
             store.delete([format!("{name}/{revision}")]).await?;
         }
-        Ok(self.storage.delete_folder(&self.folder.join(name.folder()).join(&name.name)).await?)
+        self.storage.delete_folder(&self.folder.join(name.folder()).join(&name.name)).await?;
+        Ok(revisions.last().copied().unwrap_or(0))
     }
 }

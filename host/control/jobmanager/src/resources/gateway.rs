@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use millrace_metadata::Lease;
 use millrace_protocol::{Answer, LogRequest, Question, ToTaskManager};
-use millrace_types::{TaskManagerId, VersionRange};
+use millrace_types::{ProtocolVersion, TaskManagerId, VersionRange};
 
 /// Why a TaskManager could not be reached.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -17,6 +17,9 @@ pub struct GatewayError {
     pub task_manager: TaskManagerId,
     pub reason: String,
 }
+
+/// How long a TaskManager may take to answer a question that makes it probe something.
+pub(crate) const PROBE_ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A TaskManager, from the JobManager's side.
 #[async_trait]
@@ -30,7 +33,7 @@ pub trait TaskManagerGateway: Send + Sync {
     /// Returns the newest lines of its process's log, of about `bytes_max` bytes.
     async fn process_log(&self, bytes_max: u64) -> Result<String, GatewayError>;
 
-    /// Sends a query that no decision depends on, and waits up to `timeout` for the answer.
+    /// Sends a query that changes nothing, and waits up to `timeout` for the answer.
     async fn ask(&self, question: &Question, timeout: Duration) -> Result<Answer, GatewayError>;
 
     /// Tells the TaskManager that the ResourceManager has rejected or removed it. The TaskManager must start over under
@@ -41,6 +44,11 @@ pub trait TaskManagerGateway: Send + Sync {
     fn versions(&self) -> Option<VersionRange> {
         None
     }
+}
+
+/// Returns whether a TaskManager has to be probed. One in this process, or of release 0.6, counts as healthy.
+pub(crate) fn answers_probes(gateway: &dyn TaskManagerGateway) -> bool {
+    gateway.versions().is_some_and(|versions| versions.max >= ProtocolVersion::HEALTH_PROBES)
 }
 
 /// How often a leader rechecks an invalid lease.

@@ -210,6 +210,9 @@ impl Driven for Shell {
             Command::NotifyDraining { job, allocations, draining } => {
                 self.notify(job, JobInput::SlotsDraining { allocations, draining })
             }
+            Command::NotifyUnusable { job, allocations, reason } => {
+                self.notify(job, JobInput::SlotsUnusable { allocations, reason })
+            }
             Command::NotifyShortage { job, needed, free, total } => {
                 self.notify(job, JobInput::SlotShortage { needed, free, total })
             }

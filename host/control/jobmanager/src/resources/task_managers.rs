@@ -12,17 +12,19 @@ use millrace_protocol::{
 };
 use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Digest, Failure, LeaderEpoch, ProtocolVersion, TaskManagerId, TenantId, VersionRange};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::job::registry::JobRegistry;
 use crate::leadership::lead::Lead;
+use crate::leadership::own_storage::OwnStorage;
 use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::planning::bundle_store::BundleStore;
 use crate::records::Records;
 use crate::resources::gateway::{GatewayError, Gateways, TaskManagerGateway};
 use crate::resources::resource_manager::ResourceManager;
-use crate::resources::router;
+use crate::resources::{router, task_failures};
 use crate::tenancy::calls::Calls;
 
 /// Accepts remote TaskManagers while this process is the leader.
@@ -48,6 +50,8 @@ impl ControlHandler for ControlEndpoint {
                     meters: services.monitoring.meters.clone(),
                     logs: services.monitoring.logs.clone(),
                     calls: services.calls.clone(),
+                    own_storage: services.own_storage.clone(),
+                    runtime: services.runtime.clone(),
                 }))
             }
             Lead::Elsewhere { addresses, .. } => Err(Some(addresses.rpc.clone()).filter(|rpc| !rpc.is_empty())),
@@ -57,6 +61,7 @@ impl ControlHandler for ControlEndpoint {
 }
 
 /// The leader's side of a session.
+#[derive(Clone)]
 struct Handler {
     endpoint: ControlEndpoint,
     records: Records,
@@ -67,6 +72,14 @@ struct Handler {
     meters: Meters,
     logs: Arc<JobLogs>,
     calls: Calls,
+    own_storage: OwnStorage,
+    runtime: Handle,
+}
+
+impl Handler {
+    async fn route(&self, message: ToJobManager) {
+        router::route(message, &self.resources, &self.registry, &self.meters, &self.logs).await;
+    }
 }
 
 #[async_trait]
@@ -94,8 +107,21 @@ impl LeaderHandler for Handler {
         }
     }
 
-    async fn received(&self, _id: &TaskManagerId, message: ToJobManager) {
-        router::route(message, &self.resources, &self.registry, &self.meters, &self.logs).await;
+    async fn received(&self, id: &TaskManagerId, mut message: ToJobManager) {
+        let Some(failure) = task_failures::failure_in(&mut message) else { return self.route(message).await };
+        let missing = task_failures::missing_state(failure);
+        task_failures::name_machine(failure, id);
+        let Some(file) = missing else { return self.route(message).await };
+
+        // The storage may be slow, and the heartbeats behind this message must not wait. Nothing depends on the order of
+        // a task's last report.
+        let handler = self.clone();
+        self.runtime.spawn(async move {
+            if !handler.own_storage.lacks(&file).await {
+                task_failures::failure_in(&mut message).into_iter().for_each(task_failures::blame_machine);
+            }
+            handler.route(message).await;
+        });
     }
 
     async fn disconnected(&self, id: &TaskManagerId, reason: &str) {

@@ -1,6 +1,7 @@
 //! Tests of the ResourceManager's core through its public API.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
+mod avoiding;
 mod grants;
 mod harness;
 mod heartbeats;

@@ -109,7 +109,10 @@ impl World {
                     self.taken.entry(*job).or_default().retain(|allocation, _| !allocations.contains(allocation));
                 }
                 Command::NotifyShortage { needed, free, .. } => assert!(*needed > 0 && *free < *needed),
-                Command::RefuseTaskManager { .. } | Command::NotifyDraining { .. } | Command::Prefetch { .. } => {}
+                Command::RefuseTaskManager { .. }
+                | Command::NotifyDraining { .. }
+                | Command::NotifyUnusable { .. }
+                | Command::Prefetch { .. } => {}
                 Command::StartWorker { worker } | Command::StopWorker { worker } => {
                     panic!("{worker}: there is no driver")
                 }

@@ -159,6 +159,7 @@ impl World {
             }
             Command::NotifyShortage { .. }
             | Command::NotifyDraining { .. }
+            | Command::NotifyUnusable { .. }
             | Command::RefuseTaskManager { .. }
             | Command::Prefetch { .. } => None,
         }

@@ -1,0 +1,175 @@
+//! Whether this JobManager can use the cluster's storage.
+//!
+//! In a group, each member probes it all the time, so that a leader without it can hand over. A single JobManager has
+//! nobody to hand over to. It probes only when somebody asks, and otherwise sends no request.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use millrace_metadata::MetadataHandle;
+use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageLocation, StorageProbe};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::options::JobManagerOptions;
+use crate::probes::PROBE_INTERVAL;
+
+/// How long the result of a probe is given to those who ask. The regular probes of a group renew it before that.
+const RESULT_LIFETIME: Duration = PROBE_INTERVAL.saturating_mul(2);
+
+/// How often a member of a group checks that it may write to S3. Such a request costs as much as twelve reads.
+const WRITE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A smaller group may have grown from a single JobManager, which leaves no note in the storage.
+const MEMBERS_WITH_NOTES_MIN: usize = 3;
+
+/// How long an elected member without the shared directory waits before it starts to lead anyway. It has handed over by
+/// then, if another member has the directory.
+const MOUNT_WAIT_MAX: Duration = Duration::from_secs(45);
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct OwnStorage(Arc<Inner>);
+
+struct Inner {
+    probe: StorageProbe,
+    blobs: BlobStore,
+    /// The checkpoints' location, if they are in another bucket than the blobs.
+    checkpoints: Option<StorageLocation>,
+    metadata: MetadataHandle,
+    /// The time and the problem of the last probe.
+    last: Mutex<Option<(Instant, Option<String>)>>,
+    /// When a probe last found that this member may write.
+    could_write_at: Mutex<Option<Instant>>,
+    /// Held during a probe, so that many requests share one.
+    probing: tokio::sync::Mutex<()>,
+}
+
+fn bucket_of(location: &StorageLocation) -> Option<&str> {
+    match location {
+        StorageLocation::S3 { bucket, .. } => Some(bucket),
+        StorageLocation::Local(_) => None,
+    }
+}
+
+impl OwnStorage {
+    pub(crate) fn new(options: &JobManagerOptions, metadata: MetadataHandle, blobs: BlobStore) -> Self {
+        let bucket = bucket_of(&options.checkpoint_dir).filter(|bucket| Some(*bucket) != bucket_of(blobs.location()));
+        Self(Arc::new(Inner {
+            probe: StorageProbe::new(&options.storage),
+            checkpoints: bucket.map(|_| options.checkpoint_dir.clone()),
+            blobs,
+            metadata,
+            last: Mutex::default(),
+            could_write_at: Mutex::default(),
+            probing: tokio::sync::Mutex::default(),
+        }))
+    }
+
+    /// Probes regularly while the group has other members.
+    pub(crate) async fn watch(&self) {
+        loop {
+            let next = Instant::now() + PROBE_INTERVAL;
+            if self.0.metadata.status().members.len() > 1 {
+                let _probing = self.0.probing.lock().await;
+                self.probe().await;
+            }
+            tokio::time::sleep_until(next).await;
+        }
+    }
+
+    /// Returns why the storage cannot be used. Probes it first, unless that was done recently.
+    pub(crate) async fn problem(&self) -> Option<String> {
+        if let Some(problem) = self.recent_result() {
+            return problem;
+        }
+
+        let _probing = self.0.probing.lock().await;
+        match self.recent_result() {
+            Some(problem) => problem,
+            None => self.probe().await,
+        }
+    }
+
+    pub(crate) fn is_throttled(&self) -> bool {
+        self.0.probe.was_throttled_within(RESULT_LIFETIME)
+    }
+
+    pub(crate) async fn fails_now(&self) -> bool {
+        self.find_problem().await.is_some()
+    }
+
+    /// Returns whether a file is certainly missing: the storage works, and does not have it.
+    pub(crate) async fn lacks(&self, file: &StorageLocation) -> bool {
+        self.0.probe.exists(file).await == Some(false) && !self.fails_now().await
+    }
+
+    /// Waits while the shared directory is not mounted. A leader would find the jobs' files missing, and fail the jobs.
+    pub(crate) async fn wait_for_mount(&self) {
+        let deadline = Instant::now() + MOUNT_WAIT_MAX;
+        while self.is_unshared().await && Instant::now() < deadline {
+            sleep(PROBE_INTERVAL / 10).await;
+        }
+    }
+
+    #[allow(clippy::option_option, reason = "a probe may have found no problem, or not have run")]
+    fn recent_result(&self) -> Option<Option<String>> {
+        let last = self.0.last.lock().unwrap_or_else(PoisonError::into_inner);
+        last.as_ref().filter(|(at, _)| at.elapsed() < RESULT_LIFETIME).map(|(_, problem)| problem.clone())
+    }
+
+    async fn probe(&self) -> Option<String> {
+        let problem = self.find_problem().await;
+        self.0.metadata.set_storage_problem(problem.clone());
+
+        let result = (Instant::now(), problem.clone());
+        let earlier = self.0.last.lock().unwrap_or_else(PoisonError::into_inner).replace(result);
+        match (earlier.and_then(|(_, problem)| problem), &problem) {
+            (None, Some(problem)) => tracing::warn!(problem, "this JobManager cannot use the storage"),
+            (Some(_), None) => tracing::info!("this JobManager can use the storage again"),
+            _ => {}
+        }
+        problem
+    }
+
+    async fn find_problem(&self) -> Option<String> {
+        let Inner { probe, blobs, checkpoints, .. } = &*self.0;
+        for location in [blobs.location()].into_iter().chain(checkpoints) {
+            if let Err(problem) = probe.probe(location).await {
+                return Some(problem);
+            }
+        }
+
+        if let Err(problem) = self.probe_writing().await {
+            return Some(problem);
+        }
+
+        let location = blobs.location();
+        let problem = || format!("{location} has no files of the other members: mount the shared directory there");
+        self.is_unshared().await.then(problem)
+    }
+
+    async fn probe_writing(&self) -> Result<(), String> {
+        let Inner { probe, blobs, metadata, could_write_at, .. } = &*self.0;
+        let could_write_at = || could_write_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let group = metadata.status();
+        if group.members.len() == 1 || could_write_at().is_some_and(|at| at.elapsed() < WRITE_PROBE_INTERVAL) {
+            return Ok(());
+        }
+
+        probe.probe_writing(&blobs.note_of_member(group.member)).await?;
+        *could_write_at() = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Returns whether the storage is a directory that no other member has written to. Without its mount, a member creates
+    /// its own files at that path, so the directory's existence proves nothing.
+    async fn is_unshared(&self) -> bool {
+        let group = self.0.metadata.status();
+        if bucket_of(self.0.blobs.location()).is_some() || group.members.len() < MEMBERS_WITH_NOTES_MIN {
+            return false;
+        }
+
+        let noted = timeout(PROBE_TIMEOUT, self.0.blobs.members()).await;
+        matches!(noted, Ok(Ok(members)) if members.iter().all(|member| *member == group.member))
+    }
+}

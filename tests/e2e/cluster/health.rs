@@ -1,0 +1,102 @@
+//! Processes that lack the storage or a link: jobs keep away from them, and the cluster says what is wrong.
+
+use anyhow::{Context, Result, ensure};
+use millrace_test_http::{Bucket, Trouble};
+use millrace_test_servers::{S3Server, free_address};
+use millrace_tests::cluster::Cluster;
+use millrace_tests::native_bundle::write_bundle;
+use millrace_tests::process::run_to_end;
+use millrace_tests::processes::Processes;
+use millrace_tests::query::Query;
+use millrace_tests::wait;
+use reqwest::StatusCode;
+
+const CHECKPOINTS: [(&str, &str); 2] =
+    [("execution.checkpointing.interval", "200 ms"), ("execution.checkpointing.data-inline-threshold", "0 b")];
+
+fn storage_on(s3: &S3Server) -> Vec<String> {
+    vec![
+        format!("-Dhigh-availability.storageDir={}", s3.prefix("cluster")),
+        format!("-Ds3.endpoint={}", s3.endpoint()),
+        format!("-Ds3.access-key={}", S3Server::ACCESS_KEY),
+        format!("-Ds3.secret-key={}", S3Server::SECRET_KEY),
+    ]
+}
+
+async fn wait_for_status(address: &str, text: &str) -> Result<String> {
+    let status = async || Ok(Some(run_to_end(&["cluster", "status", "-m", address])?.1).filter(|it| it.contains(text)));
+    wait::until(&format!("\"{text}\" in the cluster's status"), status).await
+}
+
+#[tokio::test]
+async fn a_job_avoids_a_task_manager_that_the_others_cannot_reach() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Processes::start(folder.path(), 2, 1, &["--file-root", "/"]).await?;
+    // Its id sorts first, so it would be chosen first.
+    let (listen, unused) = (free_address()?, free_address()?);
+    cluster.add_task_manager_with(&["--listen", &listen, "--advertise", &unused, "-Dtaskmanager.resource-id=0"])?;
+    let address = cluster.address();
+    wait_for_status(&address, "It cannot send records to 0-").await?;
+
+    let query = Query::start(&cluster, folder.path(), "wc", 2, &CHECKPOINTS).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
+    query.still_runs(&cluster).await?;
+
+    let metrics =
+        reqwest::get(format!("http://{}/metrics", address.trim_start_matches("http://"))).await?.text().await?;
+    let has_broken_link =
+        |line: &str| line.starts_with("flink_taskmanager_health_brokenLinks{") && line.ends_with(" 1");
+    assert!(metrics.lines().any(has_broken_link), "{metrics}");
+    assert!(metrics.contains("flink_taskmanager_health_clockSkewMs{"), "{metrics}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn requests_for_a_status_say_that_the_storage_is_down_instead_of_waiting_for_it() -> Result<()> {
+    let s3 = S3Server::start()?;
+    let folder = tempfile::tempdir()?;
+    let options = storage_on(&s3);
+    let cluster = Cluster::start(folder.path(), &options.iter().map(String::as_str).collect::<Vec<_>>())?;
+    let address = cluster.address();
+    let deployments = format!("http://{}/deployments", address.trim_start_matches("http://"));
+
+    s3.freeze()?;
+    let answer = reqwest::get(&deployments).await?;
+    assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert!(answer.text().await?.contains("the leader cannot use the storage"));
+    wait_for_status(&address, "storage FAILS").await?;
+
+    s3.thaw()?;
+    assert_eq!(reqwest::get(&deployments).await?.status(), StatusCode::OK);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stalled_write_does_not_bring_back_a_removed_deployment() -> Result<()> {
+    let bucket = Bucket::start().await;
+    let folder = tempfile::tempdir()?;
+    let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
+    let options =
+        ["-Dhigh-availability.storageDir=s3://bucket/cluster", &endpoint, "-Ds3.access-key=a", "-Ds3.secret-key=b"];
+    let cluster = Cluster::start(folder.path(), &options)?;
+    let address = cluster.address();
+    let millrace = |arguments: &[&str]| {
+        let (has_succeeded, output) = run_to_end(&[arguments, &["-m", &address]].concat())?;
+        ensure!(has_succeeded, "{arguments:?}: {output}");
+        Ok(output)
+    };
+
+    let graph = "[graph.nodes.from]\nnative-source = { connector = \"datagen\", options = { rows-per-second = 1 } }\n\
+         [graph.nodes.to]\nnative-sink = { connector = \"print\" }\n\
+         [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"forward\"\nformat = \"raw\"\n";
+    let bundle = write_bundle(folder.path(), graph)?;
+    let deploy = ["deploy", "numbers", bundle.to_str().context("a path")?];
+
+    bucket.disturb_once("PUT", "/declarations/", Trouble::Stall);
+    millrace(&deploy)?;
+    millrace(&["deployments", "remove", "numbers"])?;
+    assert_eq!(bucket.apply_stalled(), 1);
+
+    assert_eq!(cluster.client.deployments().await?.deployments, []);
+    millrace(&deploy).map(drop)
+}
