@@ -76,8 +76,12 @@ async fn a_stalled_write_does_not_bring_back_a_removed_deployment() -> Result<()
     let bucket = Bucket::start().await;
     let folder = tempfile::tempdir()?;
     let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
-    let options =
-        ["-Dhigh-availability.storageDir=s3://bucket/cluster", &endpoint, "-Ds3.access-key=a", "-Ds3.secret-key=b"];
+    let options = [
+        "-Dhigh-availability.storageDir=s3://bucket/cluster",
+        &endpoint,
+        "-Ds3.access-key=id-of-the-key",
+        "-Ds3.secret-key=not-in-any-log",
+    ];
     let cluster = Cluster::start(folder.path(), &options)?;
     let address = cluster.address();
     let millrace = |arguments: &[&str]| {

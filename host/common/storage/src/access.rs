@@ -1,14 +1,16 @@
 //! Opens storage locations.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use millrace_protocol::FolderIdentity;
 use object_store::aws::AmazonS3;
 
 use crate::checkpoint::CheckpointStoreError;
 use crate::checkpoint::delete::{delete_below, delete_local};
+use crate::mount::Mount;
 use crate::s3::Requests;
 use crate::{BlobStore, CheckpointStore, S3Options, StorageError, StorageLocation};
 
@@ -28,6 +30,7 @@ struct Inner {
     requests: Requests,
     /// One client per bucket. Each client has its own connections.
     clients: Mutex<BTreeMap<String, Arc<AmazonS3>>>,
+    mount: OnceLock<Arc<Mount>>,
 }
 
 impl Default for StorageAccess {
@@ -40,7 +43,13 @@ impl Default for StorageAccess {
 impl StorageAccess {
     /// Uses S3 with these options. For ranged reads, S3 objects are downloaded to unnamed files in `scratch`.
     pub fn new(s3: S3Options, scratch: PathBuf) -> Self {
-        Self(Arc::new(Inner { s3, scratch, requests: Requests::default(), clients: Mutex::default() }))
+        Self(Arc::new(Inner {
+            s3,
+            scratch,
+            requests: Requests::default(),
+            clients: Mutex::default(),
+            mount: OnceLock::new(),
+        }))
     }
 
     /// Returns access to the same storages that shares no connections and no limits with this one.
@@ -48,8 +57,26 @@ impl StorageAccess {
         Self::new(S3Options { retry_timeout: Some(retry_timeout), ..self.0.s3.clone() }, self.0.scratch.clone())
     }
 
+    /// From now on, refuses to use folders below `root` while the folder `landmark` is missing.
+    pub fn guard_mount(&self, root: &Path, landmark: &Path) {
+        self.0.mount.get_or_init(|| Arc::new(Mount::new(root.to_owned(), landmark.to_owned())));
+    }
+
+    /// Notes which landmark is the shared one, so that any other is refused. With `None`, any is accepted.
+    pub fn confirm_mount(&self, landmark: Option<FolderIdentity>) {
+        self.0.mount.get().inspect(|mount| mount.confirm(landmark));
+    }
+
+    fn check_mount(&self, folder: &Path) -> Result<(), CheckpointStoreError> {
+        let checked = self.0.mount.get().map_or(Ok(()), |mount| mount.check(folder));
+        checked.map_err(|cause| CheckpointStoreError::Folder {
+            folder: folder.display().to_string(),
+            cause: Box::new(cause),
+        })
+    }
+
     /// Returns the folder for temporary files.
-    pub fn scratch(&self) -> &std::path::Path {
+    pub fn scratch(&self) -> &Path {
         &self.0.scratch
     }
 
@@ -65,7 +92,9 @@ impl StorageAccess {
     /// [`CheckpointStoreError::Folder`].
     pub fn create(&self, location: &StorageLocation) -> Result<CheckpointStore, CheckpointStoreError> {
         match location {
-            StorageLocation::Local(folder) => CheckpointStore::create_local(folder),
+            StorageLocation::Local(folder) => {
+                self.check_mount(folder).and_then(|()| CheckpointStore::create_local(folder))
+            }
             StorageLocation::S3 { bucket, .. } => self.open_s3(location, bucket),
         }
     }
@@ -77,7 +106,9 @@ impl StorageAccess {
     /// [`CheckpointStoreError::Missing`] or [`CheckpointStoreError::Folder`].
     pub fn open(&self, location: &StorageLocation) -> Result<CheckpointStore, CheckpointStoreError> {
         match location {
-            StorageLocation::Local(folder) => CheckpointStore::open_local(folder),
+            StorageLocation::Local(folder) => {
+                self.check_mount(folder).and_then(|()| CheckpointStore::open_local(folder))
+            }
             StorageLocation::S3 { bucket, .. } => self.open_s3(location, bucket),
         }
     }
@@ -104,7 +135,9 @@ impl StorageAccess {
     /// [`StorageError::Open`].
     pub fn blobs(&self, location: &StorageLocation) -> Result<BlobStore, StorageError> {
         match location {
-            StorageLocation::Local(folder) => BlobStore::open_local(folder),
+            StorageLocation::Local(folder) => {
+                Ok(BlobStore::open_local(folder)?.guarded_by(self.0.mount.get().cloned()))
+            }
             StorageLocation::S3 { bucket, .. } => {
                 let failed = |cause: object_store::Error| StorageError::Open {
                     location: location.to_string(),

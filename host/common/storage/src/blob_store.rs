@@ -14,6 +14,7 @@ use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
 use crate::checkpoint::{remove_old, with_root_cause};
+use crate::mount::Mount;
 use crate::write_counter::count_write;
 use crate::{StorageLocation, digest_of};
 pub use runtimes::StoredRuntime;
@@ -102,6 +103,7 @@ pub struct BlobStore {
     store: Arc<dyn ObjectStore>,
     /// Prefix of the blobs' keys.
     prefix: object_store::path::Path,
+    mount: Option<Arc<Mount>>,
 }
 
 impl BlobStore {
@@ -120,7 +122,26 @@ impl BlobStore {
     /// Returns the store at a location. For a local location, `store` must be rooted at that folder.
     pub(crate) fn of(location: StorageLocation, store: Arc<dyn ObjectStore>) -> Self {
         let prefix = location.key();
-        Self { location, store, prefix }
+        Self { location, store, prefix, mount: None }
+    }
+
+    pub(crate) fn guarded_by(self, mount: Option<Arc<Mount>>) -> Self {
+        Self { mount, ..self }
+    }
+
+    /// A write creates its folders, so it must not reach an unmounted directory.
+    async fn check_mount(&self) -> object_store::Result<()> {
+        let (Some(mount), StorageLocation::Local(folder)) = (self.mount.clone(), self.location.clone()) else {
+            return Ok(());
+        };
+        let checked = tokio::task::spawn_blocking(move || mount.check(&folder)).await?;
+        checked.map_err(|cause| object_store::Error::Generic { store: "mount", source: Box::new(cause) })
+    }
+
+    /// Writes or replaces a file.
+    async fn write(&self, path: &object_store::path::Path, bytes: Bytes) -> object_store::Result<()> {
+        self.check_mount().await?;
+        self.store.put(path, PutPayload::from_bytes(bytes)).await.map(drop)
     }
 
     pub fn location(&self) -> &StorageLocation {
@@ -155,8 +176,8 @@ impl BlobStore {
 
         // Overwrite an existing blob: its writer may have died before the blob was durable, or the blob may have been
         // corrupted since. Every writer of this name writes the same bytes, even a former leader.
-        match self.store.put(&self.path(key), PutPayload::from_bytes(bytes)).await {
-            Ok(_) => Ok(()),
+        match self.write(&self.path(key), bytes).await {
+            Ok(()) => Ok(()),
             Err(cause) => Err(StorageError::Write { blob: self.name(key), cause: Box::new(cause) }),
         }
     }

@@ -19,6 +19,7 @@ mod digest;
 mod local;
 mod location;
 mod manifest;
+mod mount;
 mod probe;
 mod s3;
 mod savepoint_archive;

@@ -146,7 +146,12 @@ pub(crate) async fn blobs(
 ) -> Result<BlobStore> {
     let own = StorageLocation::Local(data_dir.join("blobs"));
     let Some(shared) = configuration.location(config::HA_STORAGE_DIR)? else { return Ok(storage.blobs(&own)?) };
-    let blobs = storage.blobs(&shared.join("blob"))?;
+    let location = shared.join("blob");
+    if let (StorageLocation::Local(root), StorageLocation::Local(landmark)) = (&shared, &location) {
+        storage.guard_mount(root, landmark);
+    }
+
+    let blobs = storage.blobs(&location)?;
     if data_dir.join("blobs").try_exists()? {
         let moved = blobs.take_over(&storage.blobs(&own)?).await?;
         if moved > 0 {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::path::Path;
-use object_store::{ObjectStoreExt, PutMode, PutPayload};
+use object_store::{ObjectStoreExt, PutMode};
 
 use super::{BlobStore, StorageError};
 use crate::s3::put_under_new_names;
@@ -48,8 +48,8 @@ impl BlobStore {
     pub async fn write_ledger(&self, name: &str, bytes: Bytes) -> Result<(), StorageError> {
         let (path, blob) = self.ledger_file(name);
         count_write();
-        let written = self.store.put(&path, PutPayload::from_bytes(bytes)).await;
-        written.map(drop).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+        let written = self.write(&path, bytes).await;
+        written.map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
     }
 
     /// Writes or replaces a file of the ledger, atomically and durably. `next_name` is called before each attempt. A
@@ -62,7 +62,9 @@ impl BlobStore {
         mut next_name: impl FnMut() -> String,
         bytes: Bytes,
     ) -> Result<(), StorageError> {
-        let mut blob = String::new();
+        let mut blob = self.location.join(LEDGER).to_string();
+        self.check_mount().await.map_err(|cause| StorageError::Write { blob: blob.clone(), cause: Box::new(cause) })?;
+
         let next_key = || {
             let (path, full_name) = self.ledger_file(&next_name());
             blob = full_name;

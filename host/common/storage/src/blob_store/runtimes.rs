@@ -6,8 +6,8 @@
 use bytes::Bytes;
 use futures::TryStreamExt;
 use millrace_types::{BlobKey, BlobKind, Digest, TenantId};
+use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use object_store::{ObjectStoreExt, PutPayload};
 
 use super::{BlobStore, StorageError};
 use crate::manifest::{Runtime, SdkVersion};
@@ -91,8 +91,8 @@ impl BlobStore {
     /// [`StorageError::Write`].
     pub async fn put_runtime(&self, runtime: &StoredRuntime, bytes: Bytes) -> Result<(), StorageError> {
         let (path, blob) = self.runtime_file(runtime);
-        let written = self.store.put(&path, PutPayload::from_bytes(bytes)).await;
-        written.map(drop).map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
+        let written = self.write(&path, bytes).await;
+        written.map_err(|cause| StorageError::Write { blob, cause: Box::new(cause) })
     }
 
     /// Deletes a runtime. A missing one is not an error.

@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use millrace_metadata::MetadataHandle;
-use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageLocation, StorageProbe};
+use millrace_metadata::{MemberStatus, MetadataHandle};
+use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageAccess, StorageLocation, StorageProbe};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::options::JobManagerOptions;
@@ -22,15 +22,15 @@ const WRITE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// A smaller group may have grown from a single JobManager, which leaves no note in the storage.
 const MEMBERS_WITH_NOTES_MIN: usize = 3;
 
-/// How long an elected member without the shared directory waits before it starts to lead anyway. It has handed over by
-/// then, if another member has the directory.
-const MOUNT_WAIT_MAX: Duration = Duration::from_secs(45);
+/// How long an elected member without the shared directory waits to hear that another member has it.
+const MOUNT_NEWS_WAIT: Duration = Duration::from_secs(10);
 
 /// Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct OwnStorage(Arc<Inner>);
 
 struct Inner {
+    access: StorageAccess,
     probe: StorageProbe,
     blobs: BlobStore,
     /// The checkpoints' location, if they are in another bucket than the blobs.
@@ -55,6 +55,7 @@ impl OwnStorage {
     pub(crate) fn new(options: &JobManagerOptions, metadata: MetadataHandle, blobs: BlobStore) -> Self {
         let bucket = bucket_of(&options.checkpoint_dir).filter(|bucket| Some(*bucket) != bucket_of(blobs.location()));
         Self(Arc::new(Inner {
+            access: options.storage.clone(),
             probe: StorageProbe::new(&options.storage),
             checkpoints: bucket.map(|_| options.checkpoint_dir.clone()),
             blobs,
@@ -95,7 +96,7 @@ impl OwnStorage {
     }
 
     pub(crate) async fn fails_now(&self) -> bool {
-        self.find_problem().await.is_some()
+        self.find_problem().await.is_err()
     }
 
     /// Returns whether a file is certainly missing: the storage works, and does not have it.
@@ -103,10 +104,17 @@ impl OwnStorage {
         self.0.probe.exists(file).await == Some(false) && !self.fails_now().await
     }
 
-    /// Waits while the shared directory is not mounted. A leader would find the jobs' files missing, and fail the jobs.
+    /// Waits while only other members have the shared directory, which ends with a mount or a handover. A leader would find
+    /// the jobs' files missing, and acknowledge records that nobody else can read.
     pub(crate) async fn wait_for_mount(&self) {
-        let deadline = Instant::now() + MOUNT_WAIT_MAX;
-        while self.is_unshared().await && Instant::now() < deadline {
+        let is_healthy = |it: &MemberStatus| it.reachable == Some(true) && it.storage_problem.is_none();
+        let began = Instant::now();
+        while self.is_unshared().await {
+            let group = self.0.metadata.status();
+            let other_has_it = group.members.iter().any(|member| member.id != group.member && is_healthy(member));
+            if !other_has_it && began.elapsed() >= MOUNT_NEWS_WAIT {
+                return;
+            }
             sleep(PROBE_INTERVAL / 10).await;
         }
     }
@@ -118,7 +126,7 @@ impl OwnStorage {
     }
 
     async fn probe(&self) -> Option<String> {
-        let problem = self.find_problem().await;
+        let problem = self.find_problem().await.err();
         self.0.metadata.set_storage_problem(problem.clone());
 
         let result = (Instant::now(), problem.clone());
@@ -131,21 +139,21 @@ impl OwnStorage {
         problem
     }
 
-    async fn find_problem(&self) -> Option<String> {
-        let Inner { probe, blobs, checkpoints, .. } = &*self.0;
-        for location in [blobs.location()].into_iter().chain(checkpoints) {
-            if let Err(problem) = probe.probe(location).await {
-                return Some(problem);
-            }
-        }
-
-        if let Err(problem) = self.probe_writing().await {
-            return Some(problem);
-        }
-
+    async fn find_problem(&self) -> Result<(), String> {
+        let Inner { access, probe, blobs, checkpoints, metadata, .. } = &*self.0;
         let location = blobs.location();
-        let problem = || format!("{location} has no files of the other members: mount the shared directory there");
-        self.is_unshared().await.then(problem)
+        let identity = probe.probe(location).await?;
+        if let Some(checkpoints) = checkpoints {
+            probe.probe(checkpoints).await?;
+        }
+        self.probe_writing().await?;
+
+        if self.is_unshared().await {
+            return Err(format!("{location} has no files of the other members: mount the shared directory there"));
+        }
+        // Only the notes of other members prove that it is the shared directory.
+        access.confirm_mount(identity.filter(|_| metadata.status().members.len() >= MEMBERS_WITH_NOTES_MIN));
+        Ok(())
     }
 
     async fn probe_writing(&self) -> Result<(), String> {
