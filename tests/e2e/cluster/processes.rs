@@ -238,6 +238,8 @@ async fn a_leader_that_was_stalled_keeps_the_tasks_of_its_task_managers() -> Res
         async |text: &str| wait::until(text, async || Ok(task_manager.log()?.contains(text).then_some(()))).await;
     cluster.job_managers[0].freeze()?;
     has_logged("the leading JobManager is lost").await?;
+    // A pause that ends just when a heartbeat is overdue cannot be told from a silent TaskManager.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     cluster.job_managers[0].thaw()?;
     has_logged("another leader").await?;
 

@@ -21,6 +21,8 @@ pub enum Milestone {
     /// A TaskManager exited with tasks, since its time to drain was over.
     DrainTimedOut,
     DrainUndone,
+    /// A job was told to leave a TaskManager with a broken link.
+    Evacuated,
     /// The job ran at the parallelism that the user had asked for.
     Rescaled,
     /// A rolling upgrade ended with a higher version of the cluster.
@@ -36,7 +38,7 @@ pub enum Milestone {
 }
 
 impl Milestone {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Moved,
         Self::MovedWithoutCheckpoints,
         Self::MovedQuietly,
@@ -46,6 +48,7 @@ impl Milestone {
         Self::Emptied,
         Self::DrainTimedOut,
         Self::DrainUndone,
+        Self::Evacuated,
         Self::Rescaled,
         Self::VersionRaised,
         Self::DiskLost,

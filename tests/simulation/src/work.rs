@@ -9,6 +9,8 @@ pub(crate) enum Work {
     Drain,
     /// `millrace cluster drain`, and `--undo` after this many milliseconds.
     DrainAndUndo(u64),
+    /// A new firewall rule makes the probes between one TaskManager and all others fail for a while.
+    Isolate,
     /// SIGTERM to a TaskManager.
     Terminate,
     /// The user asks the adaptive scheduler for another parallelism.
@@ -51,10 +53,11 @@ impl Plan {
 }
 
 fn any_work(rng: &mut Rng, adaptive: bool) -> Work {
-    match rng.below(6) {
+    match rng.below(7) {
         _ if adaptive && rng.chance(500) => Work::Rescale,
         0 | 1 => Work::Drain,
         2 => Work::DrainAndUndo(rng.below(60)),
+        3 => Work::Isolate,
         _ => Work::Terminate,
     }
 }

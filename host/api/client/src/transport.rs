@@ -134,7 +134,9 @@ impl Transport {
                             _ => false,
                         }
                     }
-                    Err(error) => error.is_connect() || (call.repeatable && !error.is_timeout()),
+                    // A JobManager whose machine is gone never answers, but another one may.
+                    Err(error) if error.is_timeout() && !error.is_connect() => call.repeatable && self.bases.len() > 1,
+                    Err(error) => error.is_connect() || call.repeatable,
                 };
                 if !retry {
                     return outcome.map_err(|error| ClientError::unreachable(base, &error));

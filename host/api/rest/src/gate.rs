@@ -371,9 +371,13 @@ fn is_group_status(request: &Request) -> bool {
     is_get_or_head(request) && path.strip_prefix("/v1").unwrap_or(path) == "/cluster/members"
 }
 
-/// Returns whether a read waits for running tasks: for their results, their records or samples of their stacks.
+/// Returns whether a read has its own time limit. Some wait for the results, records or stacks of running tasks, and a
+/// log is served without its stored part.
 fn is_slow_by_design(uri: &Uri) -> bool {
-    uri.path().contains("/vertices/") || uri.query().is_some_and(|query| query.contains("wait-ms="))
+    let path = uri.path();
+    path.contains("/vertices/")
+        || path.ends_with("/logs")
+        || uri.query().is_some_and(|query| query.contains("wait-ms="))
 }
 
 fn is_get_or_head(request: &Request) -> bool {

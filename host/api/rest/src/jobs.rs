@@ -127,9 +127,9 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
         Some(obstacle) => format!("{waiting}; {obstacle}"),
         None => waiting.to_string(),
     });
-    let waiting_for = match tenant.waits_for_checkpoint(view) {
+    let waiting_for = match tenant.waits_for_checkpoint(view).or_else(|| tenant.storage_warning(view)) {
         _ if waits => waiting_for,
-        Some(hanging) => Some(hanging),
+        Some(cause) => Some(cause),
         None => tenant.waits_for_watermark(view).await,
     };
     let named = DeclaredName::of_job(&job.record.submission).filter(|name| name.rules().is_listed_as_deployment);

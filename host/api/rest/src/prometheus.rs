@@ -15,7 +15,7 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher, TenantQuotas};
 use millrace_rest_api::ProcessHealth;
-use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
+use millrace_types::{Failure, JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
 use crate::metrics::task::meaning;
@@ -242,6 +242,8 @@ fn add_job(
     let (view, now) = (&job.view, now());
     let flag = |name: &str, is_set: bool| (name.to_owned(), Value::count(u64::from(is_set)));
     let metrics = match view.status {
+        // A change that replaces a job without a savepoint ends it as failed, but nobody has to act on that.
+        JobStatus::Failed if job.record.failure.as_ref().is_some_and(Failure::is_end_on_request) => return,
         JobStatus::Failed => Metrics::from([flag("failed", true)]),
         status if status.is_terminal() => return,
         _ => {

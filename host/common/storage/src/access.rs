@@ -11,7 +11,7 @@ use object_store::aws::AmazonS3;
 use crate::checkpoint::CheckpointStoreError;
 use crate::checkpoint::delete::{delete_below, delete_local};
 use crate::mount::Mount;
-use crate::s3::Requests;
+use crate::s3::{Requests, SharedCredentials};
 use crate::{BlobStore, CheckpointStore, S3Options, StorageError, StorageLocation};
 
 /// Maximum number of cached bucket clients. A process needs only a few, but API requests may name any bucket that the
@@ -28,6 +28,7 @@ struct Inner {
     /// Folder for temporary copies of S3 objects, used for ranged reads.
     scratch: PathBuf,
     requests: Requests,
+    credentials: SharedCredentials,
     /// One client per bucket. Each client has its own connections.
     clients: Mutex<BTreeMap<String, Arc<AmazonS3>>>,
     mount: OnceLock<Arc<Mount>>,
@@ -43,18 +44,18 @@ impl Default for StorageAccess {
 impl StorageAccess {
     /// Uses S3 with these options. For ranged reads, S3 objects are downloaded to unnamed files in `scratch`.
     pub fn new(s3: S3Options, scratch: PathBuf) -> Self {
-        Self(Arc::new(Inner {
-            s3,
-            scratch,
-            requests: Requests::default(),
-            clients: Mutex::default(),
-            mount: OnceLock::new(),
-        }))
+        Self::with_credentials(SharedCredentials::new(&s3), s3, scratch)
     }
 
-    /// Returns access to the same storages that shares no connections and no limits with this one.
+    fn with_credentials(credentials: SharedCredentials, s3: S3Options, scratch: PathBuf) -> Self {
+        let (requests, clients) = (Requests::default(), Mutex::default());
+        Self(Arc::new(Inner { s3, scratch, requests, credentials, clients, mount: OnceLock::new() }))
+    }
+
+    /// Returns access to the same storages that shares only the credentials with this one, and no connections or limits.
     pub(crate) fn with_own_clients(&self, retry_timeout: Duration) -> Self {
-        Self::new(S3Options { retry_timeout: Some(retry_timeout), ..self.0.s3.clone() }, self.0.scratch.clone())
+        let s3 = S3Options { retry_timeout: Some(retry_timeout), ..self.0.s3.clone() };
+        Self::with_credentials(self.0.credentials.clone(), s3, self.0.scratch.clone())
     }
 
     /// From now on, refuses to use folders below `root` while the folder `landmark` is missing.
@@ -172,7 +173,7 @@ impl StorageAccess {
         if let Some(client) = clients.get(bucket) {
             return Ok(client.clone());
         }
-        let client = Arc::new(self.0.s3.client(bucket, &self.0.requests)?);
+        let client = Arc::new(self.0.s3.client(bucket, &self.0.requests, &self.0.credentials)?);
         if clients.len() >= CLIENTS_MAX {
             clients.pop_first();
         }

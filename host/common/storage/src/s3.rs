@@ -16,7 +16,7 @@ mod transport;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use millrace_http::s3::{KeySource, Keys, METADATA_ENDPOINT, Role, needs_path_style, parse_url};
@@ -67,7 +67,12 @@ impl fmt::Debug for S3Options {
 
 impl S3Options {
     /// Returns a client of a bucket. Sends no request yet.
-    pub(crate) fn client(&self, bucket: &str, requests: &Requests) -> Result<AmazonS3, object_store::Error> {
+    pub(crate) fn client(
+        &self,
+        bucket: &str,
+        requests: &Requests,
+        shared: &SharedCredentials,
+    ) -> Result<AmazonS3, object_store::Error> {
         let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
         let environment: BTreeMap<String, String> = std::env::vars_os().filter_map(text).collect();
         let builder = self.builder(bucket, environment.clone());
@@ -78,7 +83,7 @@ impl S3Options {
         let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
         let retry = RetryConfig { backoff, max_retries: RESUMPTIONS_MAX, retry_timeout };
 
-        let credentials = credentials_of(&builder, &environment, retry_timeout).map_err(invalid)?;
+        let credentials = shared.get(&builder, &environment).map_err(invalid)?;
         let provider = Arc::new(credentials.clone());
         let region = region_of(&builder);
         let connector = Connector { requests: requests.clone(), credentials, region, retry_timeout, bucket_host };
@@ -129,6 +134,27 @@ impl S3Options {
 
 fn region_of(builder: &AmazonS3Builder) -> String {
     builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned())
+}
+
+/// The credentials of all clients of a process, so that none of them fails while another has valid keys.
+#[derive(Debug, Clone)]
+pub(crate) struct SharedCredentials {
+    retry_timeout: Duration,
+    known: Arc<Mutex<Option<Credentials>>>,
+}
+
+impl SharedCredentials {
+    pub(crate) fn new(options: &S3Options) -> Self {
+        Self { retry_timeout: options.retry_timeout.unwrap_or(RETRY_TIMEOUT), known: Arc::default() }
+    }
+
+    fn get(&self, builder: &AmazonS3Builder, environment: &BTreeMap<String, String>) -> Result<Credentials, String> {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(credentials) = &*known {
+            return Ok(credentials.clone());
+        }
+        Ok(known.insert(credentials_of(builder, environment, self.retry_timeout)?).clone())
+    }
 }
 
 /// Returns the configured keys, or else the role of the machine or pod.

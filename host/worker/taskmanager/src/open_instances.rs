@@ -173,7 +173,11 @@ impl OpenInstances {
         let comfortable = used.of_process_max - used.of_process_max / INSTANCES_PER_FREE_ONE;
         let instances = (used.of_process + 1).saturating_sub(comfortable);
         ask_to_rest(&others, Shortage { instances, memory_bytes: memory_shortage(memory::machine_bytes()) });
-        if !used.has_room && !others.is_empty() {
+
+        // Another opening may not be counted yet, and take the last place.
+        let all_openings = self.turns_per_tenant * TENANTS_AT_ONCE - self.turns.available_permits();
+        let is_contested = all_openings > 1 && used.of_process + all_openings > used.of_process_max;
+        if (!used.has_room || is_contested) && !others.is_empty() {
             return true;
         }
 

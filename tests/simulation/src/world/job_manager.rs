@@ -13,6 +13,7 @@ use millrace_resource_core::{Command as ResourceCommand, Input as ResourceInput,
 use millrace_types::{CheckpointId, Failure, FailureKind, JobId, JobStatus, LeaderEpoch, SnapshotKind, VertexId};
 
 use super::{Event, World, number_of, tenant};
+use crate::milestone::Milestone;
 use crate::oracle::Reconciling;
 
 const RESOURCES: ResourceOptions = ResourceOptions {
@@ -189,6 +190,7 @@ impl World {
                 self.send_to_job(job, JobInput::SlotsDraining { allocations, draining });
             }
             ResourceCommand::NotifyUnusable { job, allocations, reason } => {
+                self.reach(Milestone::Evacuated);
                 self.send_to_job(job, JobInput::SlotsUnusable { allocations, reason });
             }
             ResourceCommand::NotifyShortage { job, needed, free, total } => {

@@ -5,6 +5,7 @@
 
 use millrace_job_core::{Input, ParallelismBounds};
 use millrace_protocol::{Draining, ToTaskManager};
+use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{ExecutionState, JobStatus};
 
 use super::releases::{NEW, OLD};
@@ -15,6 +16,9 @@ use crate::work::Work;
 
 /// Time between two looks at a chore, in milliseconds.
 const POLL_MS: u64 = 8;
+
+/// How long a TaskManager stays isolated, in milliseconds.
+const ISOLATION_MS: u64 = 120;
 
 /// Planned work in progress. Numbers are those of TaskManagers.
 #[derive(Debug, Clone, Copy)]
@@ -27,6 +31,10 @@ pub(crate) enum Chore {
     },
     Undo {
         number: u32,
+    },
+    Isolate {
+        number: u32,
+        until: u64,
     },
     Terminate(Termination),
     /// The user asks until the job runs as its requirements say.
@@ -53,6 +61,7 @@ impl World {
             Chore::Begin(work) => self.begin_work(work),
             Chore::Drain { number, undo_at } => self.drain(number, undo_at),
             Chore::Undo { number } => self.undo(number),
+            Chore::Isolate { number, until } => self.isolate(number, until),
             Chore::Terminate(termination) => self.terminate(termination).map(Chore::Terminate),
             Chore::Rescale => self.rescale(),
             Chore::Upgrade(termination) => self.upgrade(termination),
@@ -88,6 +97,11 @@ impl World {
             Work::DrainAndUndo(after_ms) => {
                 let number = self.choose_task_manager()?;
                 self.drain(number, Some(self.now + after_ms))
+            }
+            Work::Isolate => {
+                let number = self.choose_task_manager()?;
+                self.replace_soon();
+                self.isolate(number, self.now + ISOLATION_MS)
             }
             Work::Terminate => {
                 let number = self.choose_task_manager()?;
@@ -141,6 +155,18 @@ impl World {
         }
         self.order_drain(number, false);
         Some(Chore::Undo { number })
+    }
+
+    /// Reports a round of a TaskManager's probes. The connections that are open keep working.
+    fn isolate(&mut self, number: u32, until: u64) -> Option<Chore> {
+        let task_manager = self.task_managers.get(&number)?.id.clone();
+        let is_isolated = self.now < until;
+        let outcome = if is_isolated { Err("no answer".to_owned()) } else { Ok(()) };
+
+        let peers = self.task_managers.values().map(|peer| peer.id.clone()).filter(|peer| *peer != task_manager);
+        let outcomes = peers.map(|peer| (peer, outcome.clone())).collect();
+        self.send_to_resources(ResourceInput::LinksProbed { task_manager, outcomes, clock_skew_ms: None });
+        is_isolated.then_some(Chore::Isolate { number, until })
     }
 
     /// Sends SIGTERM to a TaskManager.

@@ -48,8 +48,8 @@ pub(crate) async fn of_progress(state: &RestState, tenant: &TenantDispatcher, vi
     let mut warnings = Vec::from_iter(tenant.watermark_warning(view).await);
 
     let alerts = Scoped::new(&state.services.alerting, tenant.tenant());
-    if let Some(hanging) = tenant.waits_for_checkpoint(view) {
-        warnings.push(WarningCode::StuckCheckpoints.warning(hanging));
+    if let Some(cause) = tenant.waits_for_checkpoint(view).or_else(|| tenant.storage_warning(view)) {
+        warnings.push(WarningCode::StuckCheckpoints.warning(cause));
     } else if let Some(ms) = alerts.checkpoints_stalled_ms(view, now()) {
         warnings.push(WarningCode::StuckCheckpoints.warning(format!(
             "the job has completed no checkpoint for {} s, so it commits no output. `millrace checkpoints {}` shows why",

@@ -9,6 +9,7 @@ use crate::JobInfo;
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::job::interface::Interface;
+use crate::job::views::live_tasks;
 
 /// Maximum number of TaskManagers that an explanation names.
 const NAMED_TASK_MANAGERS_MAX: usize = 3;
@@ -55,6 +56,12 @@ impl TenantDispatcher {
             names.join(", "),
             view.job
         ))
+    }
+
+    /// Names a TaskManager without the job's storage, if the job has tasks there or lacks slots.
+    pub fn storage_warning(&self, view: &JobView) -> Option<String> {
+        let lacks_slots = view.waiting.as_ref().is_some_and(|waiting| waiting.slots_have < waiting.slots_needed);
+        self.lacks_storage(view, |id| lacks_slots || live_tasks(view).iter().any(|(_, host)| host == id))
     }
 
     /// Names the first of some TaskManagers that cannot use a job's storage.

@@ -65,13 +65,16 @@ impl StorageProbes {
     async fn ask(&self, id: &TaskManagerId, gateway: &dyn TaskManagerGateway) -> Option<Finding> {
         let finding = self.probe(gateway).await?;
         let StorageLocation::Local(folder) = &self.location else { return Some(finding) };
-        let is_settled = match &finding {
-            Ok(_) => self.last.get(id) == Some(&finding),
-            // Nobody may have created the folder yet.
-            Err(_) => self.own_probe.exists(&self.location).await != Some(false),
-        };
-        if is_settled {
+        if finding.is_ok() && self.last.get(id) == Some(&finding) {
             return Some(finding);
+        }
+
+        match self.own_probe.exists(&self.location).await {
+            Some(true) if finding.is_err() => return Some(finding),
+            // The leader's own file system hangs, and writing to it would block another thread in each round.
+            None => return Some(finding.map(|_| None)),
+            // Nobody may have created the folder yet.
+            Some(_) => {}
         }
 
         let creating = tokio::time::timeout(PROBE_TIMEOUT, ProbeFile::create(&self.access, folder)).await;
