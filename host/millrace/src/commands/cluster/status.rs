@@ -49,7 +49,8 @@ fn show(Status { group, taskmanagers }: &Status) {
     }
 
     let Some(taskmanagers) = taskmanagers else { return };
-    println_stdout(&format!("\n{}.", plural(taskmanagers.len() as u64, "TaskManager", "TaskManagers")));
+    println_stdout("");
+    println_stdout(&format!("{}.", plural(taskmanagers.len() as u64, "TaskManager", "TaskManagers")));
     let width = taskmanagers.iter().map(|info| info.id.len()).max().unwrap_or_default();
     for info in taskmanagers {
         println_stdout(&line_of_task_manager(info, width));
