@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use millrace_protocol::FolderIdentity;
@@ -10,7 +10,7 @@ use object_store::aws::AmazonS3;
 
 use crate::checkpoint::CheckpointStoreError;
 use crate::checkpoint::delete::{delete_below, delete_local};
-use crate::mount::Mount;
+use crate::mount::Mounts;
 use crate::s3::{Requests, SharedCredentials};
 use crate::{BlobStore, CheckpointStore, S3Options, StorageError, StorageLocation};
 
@@ -31,7 +31,7 @@ struct Inner {
     credentials: SharedCredentials,
     /// One client per bucket. Each client has its own connections.
     clients: Mutex<BTreeMap<String, Arc<AmazonS3>>>,
-    mount: OnceLock<Arc<Mount>>,
+    mounts: Mounts,
 }
 
 impl Default for StorageAccess {
@@ -49,7 +49,7 @@ impl StorageAccess {
 
     fn with_credentials(credentials: SharedCredentials, s3: S3Options, scratch: PathBuf) -> Self {
         let (requests, clients) = (Requests::default(), Mutex::default());
-        Self(Arc::new(Inner { s3, scratch, requests, credentials, clients, mount: OnceLock::new() }))
+        Self(Arc::new(Inner { s3, scratch, requests, credentials, clients, mounts: Mounts::default() }))
     }
 
     /// Returns access to the same storages that shares only the credentials with this one, and no connections or limits.
@@ -60,17 +60,19 @@ impl StorageAccess {
 
     /// From now on, refuses to use folders below `root` while the folder `landmark` is missing.
     pub fn guard_mount(&self, root: &Path, landmark: &Path) {
-        self.0.mount.get_or_init(|| Arc::new(Mount::new(root.to_owned(), landmark.to_owned())));
+        self.0.mounts.guard(root, landmark);
     }
 
-    /// Notes which landmark is the shared one, so that any other is refused. With `None`, any is accepted.
-    pub fn confirm_mount(&self, landmark: Option<FolderIdentity>) {
-        self.0.mount.get().inspect(|mount| mount.confirm(landmark));
+    /// Notes which folder at a landmark's path is the shared one, so that any other is refused. With `None`, any is
+    /// accepted.
+    pub fn confirm_mount(&self, landmark: &StorageLocation, identity: Option<FolderIdentity>) {
+        if let StorageLocation::Local(landmark) = landmark {
+            self.0.mounts.confirm(landmark, identity);
+        }
     }
 
     fn check_mount(&self, folder: &Path) -> Result<(), CheckpointStoreError> {
-        let checked = self.0.mount.get().map_or(Ok(()), |mount| mount.check(folder));
-        checked.map_err(|cause| CheckpointStoreError::Folder {
+        self.0.mounts.check(folder).map_err(|cause| CheckpointStoreError::Folder {
             folder: folder.display().to_string(),
             cause: Box::new(cause),
         })
@@ -136,9 +138,7 @@ impl StorageAccess {
     /// [`StorageError::Open`].
     pub fn blobs(&self, location: &StorageLocation) -> Result<BlobStore, StorageError> {
         match location {
-            StorageLocation::Local(folder) => {
-                Ok(BlobStore::open_local(folder)?.guarded_by(self.0.mount.get().cloned()))
-            }
+            StorageLocation::Local(folder) => Ok(BlobStore::open_local(folder)?.guarded_by(self.0.mounts.clone())),
             StorageLocation::S3 { bucket, .. } => {
                 let failed = |cause: object_store::Error| StorageError::Open {
                     location: location.to_string(),

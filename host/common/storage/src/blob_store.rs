@@ -14,7 +14,7 @@ use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
 use crate::checkpoint::{remove_old, with_root_cause};
-use crate::mount::Mount;
+use crate::mount::Mounts;
 use crate::write_counter::count_write;
 use crate::{StorageLocation, digest_of};
 pub use runtimes::StoredRuntime;
@@ -103,7 +103,7 @@ pub struct BlobStore {
     store: Arc<dyn ObjectStore>,
     /// Prefix of the blobs' keys.
     prefix: object_store::path::Path,
-    mount: Option<Arc<Mount>>,
+    mounts: Mounts,
 }
 
 impl BlobStore {
@@ -122,19 +122,18 @@ impl BlobStore {
     /// Returns the store at a location. For a local location, `store` must be rooted at that folder.
     pub(crate) fn of(location: StorageLocation, store: Arc<dyn ObjectStore>) -> Self {
         let prefix = location.key();
-        Self { location, store, prefix, mount: None }
+        Self { location, store, prefix, mounts: Mounts::default() }
     }
 
-    pub(crate) fn guarded_by(self, mount: Option<Arc<Mount>>) -> Self {
-        Self { mount, ..self }
+    pub(crate) fn guarded_by(self, mounts: Mounts) -> Self {
+        Self { mounts, ..self }
     }
 
     /// A write creates its folders, so it must not reach an unmounted directory.
     async fn check_mount(&self) -> object_store::Result<()> {
-        let (Some(mount), StorageLocation::Local(folder)) = (self.mount.clone(), self.location.clone()) else {
-            return Ok(());
-        };
-        let checked = tokio::task::spawn_blocking(move || mount.check(&folder)).await?;
+        let StorageLocation::Local(folder) = self.location.clone() else { return Ok(()) };
+        let mounts = self.mounts.clone();
+        let checked = tokio::task::spawn_blocking(move || mounts.check(&folder)).await?;
         checked.map_err(|cause| object_store::Error::Generic { store: "mount", source: Box::new(cause) })
     }
 

@@ -1,4 +1,4 @@
-//! Refuses to use the shared directory while it is not mounted.
+//! Refuses to use a shared directory while it is not mounted.
 //!
 //! Without its mount, the path leads to an empty local directory. A process would find its files missing there, and what it
 //! wrote would be lost to the others. So each use first checks a landmark: a folder that only a starting process creates.
@@ -6,37 +6,50 @@
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_protocol::FolderIdentity;
 
-#[derive(Debug)]
-pub(crate) struct Mount {
+/// The guarded directories. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Mounts(Arc<Mutex<Vec<Mount>>>);
+
+#[derive(Debug, Clone)]
+struct Mount {
     root: PathBuf,
     landmark: PathBuf,
     /// The landmark that is known to be the shared one. An earlier start without the mount may have left another one.
-    confirmed: Mutex<Option<FolderIdentity>>,
+    confirmed: Option<FolderIdentity>,
+}
+
+impl Mounts {
+    pub(crate) fn guard(&self, root: &Path, landmark: &Path) {
+        self.lock().push(Mount { root: root.to_owned(), landmark: landmark.to_owned(), confirmed: None });
+    }
+
+    pub(crate) fn confirm(&self, landmark: &Path, identity: Option<FolderIdentity>) {
+        if let Some(mount) = self.lock().iter_mut().find(|mount| mount.landmark == landmark) {
+            mount.confirmed = identity;
+        }
+    }
+
+    /// Checks the mounts that a path lies below. Blocks.
+    pub(crate) fn check(&self, path: &Path) -> io::Result<()> {
+        // The lock is released first, because a dead file server may block the check for ever.
+        let above: Vec<Mount> = self.lock().iter().filter(|mount| path.starts_with(&mount.root)).cloned().collect();
+        above.iter().try_for_each(Mount::check)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Mount>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Mount {
-    pub(crate) fn new(root: PathBuf, landmark: PathBuf) -> Self {
-        Self { root, landmark, confirmed: Mutex::default() }
-    }
-
-    pub(crate) fn confirm(&self, identity: Option<FolderIdentity>) {
-        *self.confirmed.lock().unwrap_or_else(PoisonError::into_inner) = identity;
-    }
-
-    /// Checks the mount, if a path lies below it. Blocks.
-    pub(crate) fn check(&self, path: &Path) -> io::Result<()> {
-        if !path.starts_with(&self.root) {
-            return Ok(());
-        }
-
+    fn check(&self) -> io::Result<()> {
         let found = self.landmark.metadata().map(|it| FolderIdentity { device: it.dev(), inode: it.ino() });
-        let confirmed = *self.confirmed.lock().unwrap_or_else(PoisonError::into_inner);
         match found {
-            Ok(found) if confirmed.is_none_or(|confirmed| confirmed == found) => Ok(()),
+            Ok(found) if self.confirmed.is_none_or(|confirmed| confirmed == found) => Ok(()),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Err(io::Error::other(format!(
                 "{} is no longer the cluster's shared directory: mount it again on this JobManager's machine",
@@ -63,7 +76,8 @@ mod tests {
         access.guard_mount(&root, &landmark);
         let blobs = access.blobs(&landmark.as_path().into()).unwrap();
         let put = async || blobs.put(&TenantId::default_tenant(), BlobKind::Bundle, Bytes::from("a")).await;
-        access.confirm_mount(StorageProbe::new(&access).probe(blobs.location()).await.unwrap());
+        let identity = StorageProbe::new(&access).probe(blobs.location()).await.unwrap();
+        access.confirm_mount(blobs.location(), identity);
 
         std::fs::rename(&root, &hidden).unwrap();
         std::fs::create_dir(&root).unwrap();
@@ -79,5 +93,18 @@ mod tests {
         std::fs::remove_dir_all(&root).unwrap();
         std::fs::rename(&hidden, &root).unwrap();
         assert!(access.create(&streams).is_ok() && put().await.is_ok());
+    }
+
+    #[test]
+    fn each_directory_depends_on_its_own_landmark() {
+        let folder = tempfile::tempdir().unwrap();
+        let access = StorageAccess::default();
+        let [mounted, lost] = ["mounted", "lost"].map(|name| folder.path().join(name));
+        access.guard_mount(&mounted, &mounted.join("landmark"));
+        access.guard_mount(&lost, &lost.join("landmark"));
+        std::fs::create_dir_all(mounted.join("landmark")).unwrap();
+
+        assert!(access.create(&StorageLocation::Local(mounted.join("job"))).is_ok());
+        assert!(access.create(&StorageLocation::Local(lost.join("job"))).is_err());
     }
 }

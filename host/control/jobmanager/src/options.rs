@@ -10,7 +10,7 @@ use millrace_job_core::{CheckpointOptions, RestartOptions, SchedulerOptions};
 use millrace_metadata_core::JobRetention;
 use millrace_protocol::CheckpointSettings;
 use millrace_resource_core::ResourceOptions;
-use millrace_storage::{BundleLimits, Runtime, S3Roots, StorageAccess, StorageLocation};
+use millrace_storage::{BlobStore, BundleLimits, Runtime, S3Roots, StorageAccess, StorageLocation};
 use millrace_tls::PeerTls;
 use millrace_types::{CrashPoints, OptionValue, Quota, SandboxLimits, Setting, StateBackendKind, parse_quota};
 
@@ -47,6 +47,8 @@ pub struct JobManagerOptions {
     pub storage: StorageAccess,
     /// The folder for checkpoints, which all processes share: Flink's `execution.checkpointing.dir`.
     pub checkpoint_dir: StorageLocation,
+    /// Where the members of a group leave their notes in that folder, if it may have a mount of its own.
+    pub checkpoint_landmark: Option<BlobStore>,
     /// The folder with a subfolder for each tenant, for its streams, savepoints and perhaps files.
     pub tenants_dir: StorageLocation,
     /// The quotas that a new tenant gets, unless its request overrides them.
@@ -322,6 +324,7 @@ impl Default for JobManagerOptions {
             from_local: false,
             storage: StorageAccess::default(),
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
+            checkpoint_landmark: None,
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
             default_quotas: BTreeMap::new(),
             checkpoint_interval_ms_min: 0,

@@ -154,6 +154,8 @@ impl Core {
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
         let sandbox = sandbox::of_job_manager(configuration, data_dir)?;
         let mut options = setup::job_manager_options(configuration, data_dir, storage, policy)?;
+        options.checkpoint_landmark =
+            members::guard_checkpoints(configuration, &options.storage, of_metadata.member).await?;
         options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
         options.shipped_runtime =

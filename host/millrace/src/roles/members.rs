@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use millrace_metadata::{Formation, MemberAddresses, MemberId, MetadataOptions, Timing};
-use millrace_storage::{StorageAccess, StorageError};
+use millrace_storage::{BlobStore, StorageAccess, StorageError, StorageLocation};
 
 use crate::config::{self, Configuration};
 use crate::roles::machine;
 
 /// How long a starting member waits for the shared storage to note its run.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The folder for the members' notes in a checkpoint directory outside the shared storage.
+const CHECKPOINT_LANDMARK: &str = "_cluster";
 
 /// The election timeouts that a group may have.
 const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 100..=10_000;
@@ -145,6 +148,36 @@ pub(crate) async fn note_run(
         );
     }
     Ok(false)
+}
+
+/// Guards the mount of a group's checkpoint directory, unless it is part of the shared storage, which has its own guard.
+/// Notes this member there, and returns the place of the notes.
+pub(crate) async fn guard_checkpoints(
+    configuration: &Configuration,
+    storage: &StorageAccess,
+    member: MemberId,
+) -> Result<Option<BlobStore>> {
+    let Some(location) = configuration.location(config::CHECKPOINT_DIR)? else { return Ok(None) };
+    let StorageLocation::Local(root) = &location else { return Ok(None) };
+    let is_in_shared = configuration.location(config::HA_STORAGE_DIR)?.is_some_and(|it| location.is_within(&it));
+    if is_in_shared || !is_in_group(configuration)? {
+        return Ok(None);
+    }
+
+    let landmark = root.join(CHECKPOINT_LANDMARK);
+    storage.guard_mount(root, &landmark);
+
+    match storage.blobs(&StorageLocation::Local(landmark)) {
+        Ok(notes) => {
+            if_answered(notes.note_member(member)).await;
+            Ok(Some(notes))
+        }
+        // The group still needs this member's vote. The guard refuses the directory until it is mounted.
+        Err(error) => {
+            tracing::warn!(%error, "the checkpoint directory cannot be written: mount it on this machine");
+            Ok(None)
+        }
+    }
 }
 
 /// A JobManager starts even while the shared storage is down.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use millrace_metadata::{MemberStatus, MetadataHandle};
 use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageAccess, StorageLocation, StorageProbe};
+use millrace_types::ProtocolVersion;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::options::JobManagerOptions;
@@ -35,6 +36,7 @@ struct Inner {
     blobs: BlobStore,
     /// The checkpoints' location, if they are in another bucket than the blobs.
     checkpoints: Option<StorageLocation>,
+    checkpoint_landmark: Option<BlobStore>,
     metadata: MetadataHandle,
     /// The time and the problem of the last probe.
     last: Mutex<Option<(Instant, Option<String>)>>,
@@ -58,6 +60,7 @@ impl OwnStorage {
             access: options.storage.clone(),
             probe: StorageProbe::new(&options.storage),
             checkpoints: bucket.map(|_| options.checkpoint_dir.clone()),
+            checkpoint_landmark: options.checkpoint_landmark.clone(),
             blobs,
             metadata,
             last: Mutex::default(),
@@ -109,7 +112,7 @@ impl OwnStorage {
     pub(crate) async fn wait_for_mount(&self) {
         let is_healthy = |it: &MemberStatus| it.reachable == Some(true) && it.storage_problem.is_none();
         let began = Instant::now();
-        while self.is_unshared().await {
+        while self.lacks_mount().await {
             let group = self.0.metadata.status();
             let other_has_it = group.members.iter().any(|member| member.id != group.member && is_healthy(member));
             if !other_has_it && began.elapsed() >= MOUNT_NEWS_WAIT {
@@ -140,20 +143,45 @@ impl OwnStorage {
     }
 
     async fn find_problem(&self) -> Result<(), String> {
-        let Inner { access, probe, blobs, checkpoints, metadata, .. } = &*self.0;
-        let location = blobs.location();
-        let identity = probe.probe(location).await?;
-        if let Some(checkpoints) = checkpoints {
-            probe.probe(checkpoints).await?;
+        for store in self.stores_with_notes() {
+            self.probe_store(store).await?;
         }
-        self.probe_writing().await?;
+        if let Some(checkpoints) = &self.0.checkpoints {
+            self.0.probe.probe(checkpoints).await?;
+        }
+        self.probe_writing().await
+    }
 
-        if self.is_unshared().await {
+    /// Returns the stores in which every member has left a note.
+    fn stores_with_notes(&self) -> Vec<&BlobStore> {
+        let mut stores = vec![&self.0.blobs];
+        // Members of earlier releases leave none in the checkpoint directory.
+        if self.0.metadata.state().version() >= ProtocolVersion::HEALTH_PROBES {
+            stores.extend(&self.0.checkpoint_landmark);
+        }
+        stores
+    }
+
+    async fn probe_store(&self, store: &BlobStore) -> Result<(), String> {
+        let location = store.location();
+        let identity = self.0.probe.probe(location).await?;
+        if self.is_unshared(store).await {
             return Err(format!("{location} has no files of the other members: mount the shared directory there"));
         }
+
         // Only the notes of other members prove that it is the shared directory.
-        access.confirm_mount(identity.filter(|_| metadata.status().members.len() >= MEMBERS_WITH_NOTES_MIN));
+        let has_notes = self.0.metadata.status().members.len() >= MEMBERS_WITH_NOTES_MIN;
+        self.0.access.confirm_mount(location, if has_notes { identity } else { None });
         Ok(())
+    }
+
+    async fn lacks_mount(&self) -> bool {
+        for store in self.stores_with_notes() {
+            if self.is_unshared(store).await {
+                return true;
+            }
+        }
+        false
     }
 
     async fn probe_writing(&self) -> Result<(), String> {
@@ -169,15 +197,15 @@ impl OwnStorage {
         Ok(())
     }
 
-    /// Returns whether the storage is a directory that no other member has written to. Without its mount, a member creates
+    /// Returns whether a store is a directory that no other member has written to. Without its mount, a member creates
     /// its own files at that path, so the directory's existence proves nothing.
-    async fn is_unshared(&self) -> bool {
+    async fn is_unshared(&self, store: &BlobStore) -> bool {
         let group = self.0.metadata.status();
-        if bucket_of(self.0.blobs.location()).is_some() || group.members.len() < MEMBERS_WITH_NOTES_MIN {
+        if bucket_of(store.location()).is_some() || group.members.len() < MEMBERS_WITH_NOTES_MIN {
             return false;
         }
 
-        let noted = timeout(PROBE_TIMEOUT, self.0.blobs.members()).await;
+        let noted = timeout(PROBE_TIMEOUT, store.members()).await;
         matches!(noted, Ok(Ok(members)) if members.iter().all(|member| *member == group.member))
     }
 }
