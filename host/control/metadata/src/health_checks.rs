@@ -3,8 +3,8 @@
 //!
 //! This runs on the metadata store's threads, so it also replaces a leader whose start or work hangs on the storage.
 //!
-//! Invariant: nothing is asked or handed over until the cluster speaks [`MEMBER_HEALTH`]. By then, no member of an
-//! earlier release is left.
+//! Invariant: nothing is asked or handed over until the cluster speaks [`ProtocolVersion::HEALTH_PROBES`]. By then, no
+//! member of an earlier release is left.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,9 +23,6 @@ use crate::storage_rule::Successor;
 use crate::types::{MemberAddresses, MemberId};
 use crate::voter::Voter;
 
-/// From this version on, members answer questions about their health.
-const MEMBER_HEALTH: ProtocolVersion = ProtocolVersion(18);
-
 /// Longest pause between two rounds. With a short election timeout, the pause is half of that timeout.
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
 
@@ -36,7 +33,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) async fn run(group: Group, voter: Voter, state: watch::Receiver<Arc<MetadataState>>) {
     loop {
         tokio::time::sleep(ROUND_PAUSE_MAX.min(voter.timing.election_timeout / 2)).await;
-        if state.borrow().version() < MEMBER_HEALTH {
+        if state.borrow().version() < ProtocolVersion::HEALTH_PROBES {
             continue;
         }
 

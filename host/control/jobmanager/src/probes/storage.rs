@@ -72,16 +72,13 @@ impl StorageProbes {
         match self.own_probe.exists(&self.location).await {
             Some(true) if finding.is_err() => return Some(finding),
             // The leader's own file system hangs, and writing to it would block another thread in each round.
-            None => return Some(finding.map(|_| None)),
+            None => return self.without_proof(id, finding),
             // Nobody may have created the folder yet.
             Some(_) => {}
         }
 
         let creating = tokio::time::timeout(PROBE_TIMEOUT, ProbeFile::create(&self.access, folder)).await;
-        let Ok(Ok(file)) = creating else {
-            // The leader's own storage fails, which says nothing against the TaskManager.
-            return Some(Ok(None));
-        };
+        let Ok(Ok(file)) = creating else { return self.without_proof(id, finding) };
         let finding = self.probe(gateway).await?;
         match gateway.ask(&file.question(), PROBE_ANSWER_TIMEOUT).await.ok()? {
             Answer::Sees(false) if finding.is_ok() => Some(Err(format!(
@@ -90,6 +87,16 @@ impl StorageProbes {
             ))),
             _ => Some(finding),
         }
+    }
+
+    /// Decides about a TaskManager while the leader cannot write its file. That says nothing about the TaskManager, so an
+    /// earlier verdict stands. A new one is judged by its own probe, since it would get no tasks without a verdict.
+    fn without_proof(&self, id: &TaskManagerId, own_finding: Finding) -> Option<Finding> {
+        if self.last.contains_key(id) {
+            return None;
+        }
+        // Without the folder's identity, the proof is tried again in the next round.
+        Some(own_finding.map(|_| None))
     }
 
     async fn probe(&self, gateway: &dyn TaskManagerGateway) -> Option<Finding> {
