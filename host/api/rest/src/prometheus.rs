@@ -7,7 +7,7 @@
 //!   series is reported.
 //! - Only an admin gets the series of other tenants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use aide::axum::ApiRouter;
@@ -164,7 +164,7 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     let mut running = Vec::new();
     for tenant in tenants.iter().cloned().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
         let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
-        for job in tenant.jobs() {
+        for job in without_replaced(tenant.jobs()) {
             add_job(&mut exposition, &here, &tenant, &alerts, &job, &stats);
             running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
         }
@@ -193,6 +193,17 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         }
     }
     Text(CONTENT_TYPE, exposition.write() + &crate::group::certificate_metrics(&state))
+}
+
+/// Leaves out the jobs that were ended for a successor of the same name. Such a job counts as failed if it could take no
+/// savepoint, but nobody has to act on that. The jobs are ordered from the newest to the oldest.
+fn without_replaced(mut jobs: Vec<JobInfo>) -> Vec<JobInfo> {
+    let mut newer_names = BTreeSet::new();
+    jobs.retain(|job| {
+        let is_newest = newer_names.insert(job.view.name.clone());
+        is_newest || !job.record.failure.as_ref().is_some_and(Failure::is_end_on_request)
+    });
+    jobs
 }
 
 fn metrics_of_health(health: &ProcessHealth) -> Metrics {
@@ -242,8 +253,6 @@ fn add_job(
     let (view, now) = (&job.view, now());
     let flag = |name: &str, is_set: bool| (name.to_owned(), Value::count(u64::from(is_set)));
     let metrics = match view.status {
-        // A change that replaces a job without a savepoint ends it as failed, but nobody has to act on that.
-        JobStatus::Failed if job.record.failure.as_ref().is_some_and(Failure::is_end_on_request) => return,
         JobStatus::Failed => Metrics::from([flag("failed", true)]),
         status if status.is_terminal() => return,
         _ => {
