@@ -1,7 +1,10 @@
 //! Processes that lack the storage or a link: jobs keep away from them, and the cluster says what is wrong.
 
+use std::os::unix::fs::symlink;
+
 use anyhow::{Context, Result, ensure};
-use millrace_test_http::{Bucket, Trouble};
+use millrace_client::{Client, ClientOptions};
+use millrace_test_http::{Bucket, Server, Trouble, response};
 use millrace_test_servers::{S3Server, free_address};
 use millrace_tests::cluster::Cluster;
 use millrace_tests::native_bundle::write_bundle;
@@ -21,6 +24,17 @@ fn storage_on(s3: &S3Server) -> Vec<String> {
         format!("-Ds3.access-key={}", S3Server::ACCESS_KEY),
         format!("-Ds3.secret-key={}", S3Server::SECRET_KEY),
     ]
+}
+
+fn standalone_on(bucket: &Bucket, folder: &std::path::Path) -> Result<Cluster> {
+    let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
+    let options = [
+        "-Dhigh-availability.storageDir=s3://bucket/cluster",
+        &endpoint,
+        "-Ds3.access-key=id-of-the-key",
+        "-Ds3.secret-key=not-in-any-log",
+    ];
+    Cluster::start(folder, &options)
 }
 
 async fn wait_for_status(address: &str, text: &str) -> Result<String> {
@@ -75,14 +89,7 @@ async fn requests_for_a_status_say_that_the_storage_is_down_instead_of_waiting_f
 async fn a_stalled_write_does_not_bring_back_a_removed_deployment() -> Result<()> {
     let bucket = Bucket::start().await;
     let folder = tempfile::tempdir()?;
-    let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
-    let options = [
-        "-Dhigh-availability.storageDir=s3://bucket/cluster",
-        &endpoint,
-        "-Ds3.access-key=id-of-the-key",
-        "-Ds3.secret-key=not-in-any-log",
-    ];
-    let cluster = Cluster::start(folder.path(), &options)?;
+    let cluster = standalone_on(&bucket, folder.path())?;
     let address = cluster.address();
     let millrace = |arguments: &[&str]| {
         let (has_succeeded, output) = run_to_end(&[arguments, &["-m", &address]].concat())?;
@@ -103,4 +110,72 @@ async fn a_stalled_write_does_not_bring_back_a_removed_deployment() -> Result<()
 
     assert_eq!(cluster.client.deployments().await?.deployments, []);
     millrace(&deploy).map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_for_a_status_are_answered_while_the_storage_throttles() -> Result<()> {
+    let bucket = Bucket::start().await;
+    let folder = tempfile::tempdir()?;
+    let cluster = standalone_on(&bucket, folder.path())?;
+    let address = cluster.address();
+
+    bucket.disturb(|_| Some(Trouble::error(503, "SlowDown")));
+    let answer = reqwest::get(format!("http://{}/deployments", address.trim_start_matches("http://"))).await?;
+    assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
+    let reason = answer.text().await?;
+    assert!(reason.contains("throttl"), "{reason}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_asks_another_member_when_one_never_answers() -> Result<()> {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let answering = Server::answering([response("200 OK", r#"{"deployments": []}"#)]).await;
+    let addresses = format!("{},{}", silent.local_addr()?, answering.origin);
+
+    // The wait for the first member alone is longer than the time for retries.
+    let options = ClientOptions { request_timeout_ms: 3_000, retry_timeout_ms: 1_000, ..ClientOptions::default() };
+    let client = Client::new(&addresses, &options)?;
+    assert_eq!(client.deployments().await?.deployments, []);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_member_without_the_mount_of_the_checkpoint_directory_gives_up_the_lead() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Processes::start_group(folder.path(), 3, 0, 1, &[]).await?;
+    let address = cluster.address();
+
+    // Each member reaches the directory through a link of its own, which stands for its mount.
+    let link_of = |member: usize| folder.path().join(format!("mount-{member}"));
+    let mount = |member: usize, target: &str| {
+        std::fs::create_dir_all(folder.path().join(target))?;
+        symlink(folder.path().join(target), folder.path().join("new-link"))?;
+        std::fs::rename(folder.path().join("new-link"), link_of(member))
+    };
+    let restart = |cluster: &mut Processes, member: usize| {
+        cluster.job_managers[member].kill()?;
+        cluster.start_job_manager(member, &[&format!("-Dexecution.checkpointing.dir={}", link_of(member).display())])
+    };
+    for member in 0..3 {
+        mount(member, "server")?;
+        restart(&mut cluster, member)?;
+    }
+
+    let unmounted = cluster.leader().await?;
+    mount(unmounted, "local")?;
+    wait_for_status(&address, &format!("mount-{unmounted}/_cluster does not exist")).await?;
+    cluster.leader_after(unmounted).await?;
+    assert_eq!(std::fs::read_dir(folder.path().join("local"))?.count(), 0);
+
+    // A start creates the missing folder, which must not pass for the shared one.
+    restart(&mut cluster, unmounted)?;
+    wait_for_status(&address, &format!("mount-{unmounted}/_cluster has no files of the other members")).await?;
+
+    mount(unmounted, "server")?;
+    let has_recovered = async || {
+        let (has_succeeded, status) = run_to_end(&["cluster", "status", "-m", &address])?;
+        Ok((has_succeeded && !status.contains("FAILS")).then_some(()))
+    };
+    wait::until("the member to find its mount", has_recovered).await
 }

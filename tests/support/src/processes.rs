@@ -369,9 +369,9 @@ impl Processes {
         Ok(dead)
     }
 
-    /// Starts a killed JobManager with additional arguments.
+    /// Starts a killed JobManager with additional arguments, which override the cluster's options.
     pub fn start_job_manager(&mut self, which: usize, further: &[&str]) -> Result<()> {
-        let arguments: Vec<String> = owned(further).into_iter().chain(self.arguments.iter().cloned()).collect();
+        let arguments = [self.arguments.clone(), owned(further)].concat();
         self.job_managers[which].start_again(&self.folder, &arguments)
     }
 

@@ -452,3 +452,19 @@ fn what_becomes_of_checkpoints_at_the_end_is_an_option() {
         assert_eq!(harness.written(write).contains(&Command::DeleteAllCheckpoints), deleted);
     }
 }
+
+#[test]
+fn a_checkpoint_hangs_once_no_task_has_acknowledged_it_for_a_while() {
+    let mut harness = checkpointed(|_| {});
+    harness.deadline();
+    let hangs_after = |harness: &Harness, ms| {
+        let view = harness.core.view();
+        view.checkpoints.hanging(harness.now.plus_ms(ms)).map(|(checkpoint, _)| checkpoint.id)
+    };
+    assert_eq!(hangs_after(&harness, 20_000), None);
+    assert_eq!(hangs_after(&harness, 30_000), Some(FIRST));
+
+    harness.now = harness.now.plus_ms(20_000);
+    harness.step(ack(harness.attempt(0, 0), FIRST, SubtaskSnapshot::default()));
+    assert_eq!(hangs_after(&harness, 10_000), None);
+}
