@@ -195,6 +195,8 @@ def test_a_target_user_needs_no_create_privilege_if_the_staging_tables_exist(sql
     psql(copy, "GRANT CREATE ON SCHEMA public TO modest")
     with pytest.raises(RuntimeError, match="GRANT CREATE ON DATABASE modest_copy TO modest;"):
         mirror.run(login, "-d")
+    # That attempt may have completed a checkpoint, from which the next one would resume without its staging table.
+    mirror.run("--remove")
 
     psql(copy, "REVOKE CREATE ON SCHEMA public FROM modest; DROP TABLE millrace_sink_tables")
     psql(copy, "CREATE SCHEMA app AUTHORIZATION modest")
