@@ -1,7 +1,7 @@
 //! The status and the log of a deployment tell the truth.
 
 use anyhow::{Result, ensure};
-use millrace_client::api::{ClusterDeployments, DeploymentInfo, VersionPreview};
+use millrace_client::api::{ClusterDeployments, ClusterSummary, DeploymentInfo, VersionPreview};
 use millrace_tests::answer::Answer;
 use millrace_tests::wait;
 use reqwest::Method;
@@ -26,6 +26,12 @@ async fn skipped_records_show_beside_every_status_and_a_reused_name_starts_anew(
     let names: Vec<_> = unhealthy.iter().map(|it| (it.tenant.as_str(), it.deployment.name.as_str())).collect();
     assert_eq!(names, [("acme", "sum")]);
     assert_eq!(user.get("/cluster/deployments").await?.status, 403);
+
+    let summary: ClusterSummary = hosted.admin.get("/cluster/summary").await?.parsed()?;
+    let names: Vec<_> = summary.unhealthy.iter().map(|it| (it.tenant.as_str(), it.deployment.name.as_str())).collect();
+    assert_eq!((names, summary.unchecked, summary.jobs), (vec![("acme", "sum")], 0, 2));
+    assert_eq!((summary.heaviest[0].tenant.as_str(), summary.heaviest[0].jobs), ("acme", 2));
+    assert_eq!(user.get("/cluster/summary").await?.status, 403);
 
     for path in ["/deployments", "/deployments/sum"] {
         let status = user.get(path).await?.ok()?.to_string();

@@ -284,9 +284,22 @@ export type components = {
             "slots-total": number;
             taskmanagers: number;
         };
+        ClusterSummary: {
+            heaviest: components["schemas"]["TenantLoad"][];
+            jobs: number;
+            tenants: number;
+            unchecked: number;
+            unhealthy: components["schemas"]["TenantDeployment"][];
+        };
         ClusterUsage: {
             tenants: components["schemas"]["TenantUsage"][];
             total?: number;
+        };
+        CodeFile: {
+            bytes: number;
+            digest: string;
+            path: string;
+            text?: string | null;
         };
         CollectedResults: {
             end: boolean;
@@ -624,6 +637,7 @@ export type components = {
             deployment?: components["schemas"]["DeploymentName"] | null;
             duration: number;
             "end-time": number;
+            "ended-on-request"?: boolean;
             isStoppable: boolean;
             "jar-id"?: string | null;
             jid: string;
@@ -699,6 +713,7 @@ export type components = {
         JobSummary: {
             duration: number;
             "end-time": number;
+            "ended-on-request"?: boolean;
             jid: string;
             jobType: string;
             "last-modification": number;
@@ -997,6 +1012,7 @@ export type components = {
             destination?: string | null;
             kind: components["schemas"]["OperatorKind"];
             name: string;
+            origin?: string | null;
             segment: number;
             uid: string;
         };
@@ -1643,6 +1659,11 @@ export type components = {
             tenants: components["schemas"]["TenantInfo"][];
             total?: number;
         };
+        TenantLoad: {
+            jobs: number;
+            tenant: string;
+            used: components["schemas"]["UsedAmounts"];
+        };
         TenantRemoval: {
             warnings?: string[];
         };
@@ -1750,6 +1771,12 @@ export type components = {
             name: string;
             type: string;
             value: string;
+        };
+        VersionCode: {
+            compiledDigest: string;
+            editable: boolean;
+            files: components["schemas"]["CodeFile"][];
+            omittedFiles: number;
         };
         /** @enum {string} */
         VersionOutcome: "pending" | "succeeded" | "rejected" | "rolled-back" | "failed";
@@ -1919,7 +1946,9 @@ export type ClusterDeployments = components['schemas']['ClusterDeployments'];
 export type ClusterFailures = components['schemas']['ClusterFailures'];
 export type ClusterJobs = components['schemas']['ClusterJobs'];
 export type ClusterOverview = components['schemas']['ClusterOverview'];
+export type ClusterSummary = components['schemas']['ClusterSummary'];
 export type ClusterUsage = components['schemas']['ClusterUsage'];
+export type CodeFile = components['schemas']['CodeFile'];
 export type CollectedResults = components['schemas']['CollectedResults'];
 export type ConfigEntry = components['schemas']['ConfigEntry'];
 export type ConnectorDescription = components['schemas']['ConnectorDescription'];
@@ -2130,6 +2159,7 @@ export type TenantGrants = components['schemas']['TenantGrants'];
 export type TenantInfo = components['schemas']['TenantInfo'];
 export type TenantJob = components['schemas']['TenantJob'];
 export type TenantList = components['schemas']['TenantList'];
+export type TenantLoad = components['schemas']['TenantLoad'];
 export type TenantRemoval = components['schemas']['TenantRemoval'];
 export type TenantUsage = components['schemas']['TenantUsage'];
 export type TestResult = components['schemas']['TestResult'];
@@ -2145,6 +2175,7 @@ export type UpgradeRequest = components['schemas']['UpgradeRequest'];
 export type UploadQuery = components['schemas']['UploadQuery'];
 export type UsedAmounts = components['schemas']['UsedAmounts'];
 export type UserAccumulator = components['schemas']['UserAccumulator'];
+export type VersionCode = components['schemas']['VersionCode'];
 export type VersionOutcome = components['schemas']['VersionOutcome'];
 export type VersionPreview = components['schemas']['VersionPreview'];
 export type VertexAccumulators = components['schemas']['VertexAccumulators'];

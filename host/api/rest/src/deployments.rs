@@ -8,9 +8,11 @@ pub(crate) mod views;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
-use millrace_job_core::declared::{Goal, VERSIONS_KEPT};
+use millrace_job_core::declared::{Entry, Goal, History, VERSIONS_KEPT};
 use millrace_jobmanager::TenantNamedJobs;
-use millrace_rest_api::{DeploymentInfo, DeploymentVersion, DeploymentVersions, RollbackRequest, VersionOutcome};
+use millrace_rest_api::{
+    DeploymentInfo, DeploymentVersion, DeploymentVersions, RollbackRequest, VersionCode, VersionOutcome,
+};
 use millrace_types::Warning;
 
 use self::outcome::{Changed, WaitQuery};
@@ -37,6 +39,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/deployments/{deployment}", delete(DEVELOPER, remove, "Stop a named job and forget its name"))
         .api_route("/deployments/{deployment}/versions", get(VIEWER, versions, "List the versions of a named job"))
         .api_route("/deployments/{deployment}/versions/{version}", get(VIEWER, version, "Get a version of a named job"))
+        .api_route("/deployments/{deployment}/versions/{version}/code", get(DEVELOPER, code, "Get a version's files"))
         .api_route("/deployments/{deployment}/rollback", post(DEVELOPER, rollback, "Return to an earlier version"))
         .api_route("/deployments/{deployment}/pause", post(OPERATOR, pause, "Stop a named job with a savepoint"))
         .api_route("/deployments/{deployment}/resume", post(OPERATOR, resume, "Resume a named job from its state"))
@@ -78,10 +81,7 @@ async fn version(
     let number: u32 = path_parameter("version", &number)?;
     let declaration = tenant.deployment(&name).await?;
     let history = &declaration.history;
-    let Some(entry) = history.entry(number) else {
-        let text = format!("{} has no version {number}: at most {VERSIONS_KEPT} versions are kept", name.name);
-        return Err(RestError::not_found(text));
-    };
+    let entry = entry_of(history, &name.name, number)?;
 
     let mut version = views::version(&tenant, history, entry, user.role);
     if version.outcome == VersionOutcome::Pending {
@@ -97,6 +97,32 @@ async fn version(
         version.warning_codes = Warning::codes(&warnings);
     }
     Ok(Json(version))
+}
+
+/// `GET /deployments/:name/versions/:version/code`.
+async fn code(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Named(name): Named,
+    Path((_, number)): Path<(String, String)>,
+) -> Answer<VersionCode> {
+    let number: u32 = path_parameter("version", &number)?;
+    let history = tenant.deployment(&name).await?.history;
+    let upload = &entry_of(&history, &name.name, number)?.version.bundle;
+
+    let dispatcher = tenant.dispatcher();
+    if dispatcher.bundle(upload).is_err() {
+        return Err(RestError::not_found(format!("The upload of version {number} of {} was deleted", name.name)));
+    }
+
+    let _share = state.limits.code_readers.take(dispatcher.tenant(), 1).await?;
+    Ok(Json(dispatcher.code_of(upload).await?))
+}
+
+fn entry_of<'a>(history: &'a History, name: &str, number: u32) -> Result<&'a Entry, RestError> {
+    history.entry(number).ok_or_else(|| {
+        RestError::not_found(format!("{name} has no version {number}: at most {VERSIONS_KEPT} versions are kept"))
+    })
 }
 
 /// `POST /deployments/:name`.

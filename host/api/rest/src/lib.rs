@@ -18,6 +18,7 @@ mod bundles;
 mod checkpoint_stats;
 mod checkpoints;
 mod cluster;
+mod cluster_summary;
 mod connections;
 mod cors;
 mod csv;

@@ -47,6 +47,8 @@ pub(crate) struct Limits {
     pub(crate) inspections: Limit,
     /// Each holds a page of records or a component in memory.
     pub(crate) failed_records: Limit,
+    /// Each holds a component in memory.
+    pub(crate) code_readers: Limit,
     /// Each takes an instance of the SQL runtime.
     pub(crate) statements: Limit,
     /// Queries on stored tables. The leader also limits the long ones among them.
@@ -73,6 +75,7 @@ impl Default for Limits {
             savepoint_lists: Limit::new("requests are listing savepoints", 1, 16),
             inspections: Limit::new("requests are reading state", 2, 8),
             failed_records: Limit::new("requests are reading failed records", 4, 32),
+            code_readers: Limit::new("requests are reading deployed code", 2, 8),
             statements: Limit::new("SQL statements are being planned or executed", 4, 32),
             queries: Limit::new("queries are running", 4, 256).guaranteeing(1),
             postgres_connections: Limit::new("PostgreSQL clients are connected", 100, 500).guaranteeing(5),

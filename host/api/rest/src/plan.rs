@@ -1,6 +1,6 @@
 //! Converts the plan of a job for the REST API.
 
-use millrace_graph::{JobGraph, JobVertex, NodeKind, StreamNode};
+use millrace_graph::{JobGraph, JobVertex, NativeConnector, NodeKind, StreamNode};
 use millrace_rest_api::{Empty, JobPlan, OperatorKind, PlanChain, PlanInput, PlanNode, PlanOperator};
 use millrace_types::{JobId, NodeId};
 
@@ -46,18 +46,29 @@ fn operator(vertex: &JobVertex, id: NodeId, node: &StreamNode) -> PlanOperator {
         kind,
         component,
         segment,
+        origin: origin(node),
         destination: destination(node),
     }
 }
 
+fn origin(node: &StreamNode) -> Option<String> {
+    let NodeKind::NativeSource(source) = &node.kind else { return None };
+    stored_name(source)
+}
+
 fn destination(node: &StreamNode) -> Option<String> {
     let NodeKind::NativeSink(sink) = &node.kind else { return None };
-    if !matches!(sink.connector.as_str(), "stream" | "table") {
+    stored_name(sink)
+}
+
+/// Names the stream or table of a connector whose records the cluster stores.
+fn stored_name(native: &NativeConnector) -> Option<String> {
+    if !matches!(native.connector.as_str(), "stream" | "table") {
         return None;
     }
 
-    let options: serde_json::Value = serde_json::from_str(&sink.options).ok()?;
-    Some(format!("{}:{}", sink.connector, options["name"].as_str()?))
+    let options: serde_json::Value = serde_json::from_str(&native.options).ok()?;
+    Some(format!("{}:{}", native.connector, options["name"].as_str()?))
 }
 
 #[cfg(test)]

@@ -17,10 +17,10 @@ use crate::options::RestOptions;
 use crate::state::RestState;
 use crate::tenant::authenticate;
 use crate::{
-    access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, deployments, events,
-    failed_records, files, flame_graphs, formalities, group, jobs, logs, metrics, mirrors, operator_state, peek,
-    previews, processes, prometheus, rescaling, results, runtimes, savepoints, secrets, sql, stored_savepoints,
-    streams, tables, upgrades, usage, vertices,
+    access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, cluster_summary,
+    deployments, events, failed_records, files, flame_graphs, formalities, group, jobs, logs, metrics, mirrors,
+    operator_state, peek, previews, processes, prometheus, rescaling, results, runtimes, savepoints, secrets, sql,
+    stored_savepoints, streams, tables, upgrades, usage, vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -47,6 +47,7 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(prometheus::routes())
         .merge(access::routes())
         .merge(usage::routes())
+        .merge(cluster_summary::routes())
         .merge(logs::routes())
         .merge(streams::routes())
         .merge(tables::routes())

@@ -42,7 +42,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 }
 
 /// Converts usage for display. The precision of `f64` is sufficient for invoices.
-fn amounts(used: Usage) -> UsedAmounts {
+pub(crate) fn amounts(used: Usage) -> UsedAmounts {
     let gib_hours = |kib_ms: u64| kib_ms as f64 / KIB_MS_PER_GIB_HOUR;
     UsedAmounts {
         processor_seconds: used.processor_us as f64 / 1e6,

@@ -181,6 +181,33 @@ pub struct DeploymentVersion {
     pub job_ids: Vec<String>,
 }
 
+/// `GET /deployments/:name/versions/:version/code`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct VersionCode {
+    /// Its first 1,000 source files and attached files, those in the top directory first.
+    pub files: Vec<CodeFile>,
+    /// The number of further files.
+    pub omitted_files: usize,
+    /// Whether the job reads these files as they are, so that a deployment with `jar-id` and `file` can replace one.
+    pub editable: bool,
+    /// The SHA-256 of its compiled code, without the files.
+    pub compiled_digest: String,
+}
+
+/// A file of a version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CodeFile {
+    /// Its path, without a leading slash.
+    pub path: String,
+    /// Its size.
+    pub bytes: u64,
+    /// The SHA-256 of its content.
+    pub digest: String,
+    /// Its content. Null if it is not text, is larger than 256 KiB, or would take the response's texts over 1 MiB.
+    pub text: Option<String>,
+}
+
 /// Body of `POST /deployments/:name/rollback`. It may be empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]

@@ -23,6 +23,9 @@ pub struct JobDetails {
     pub is_stoppable: bool,
     /// Its status.
     pub state: JobStatus,
+    /// Whether it is `FAILED` only because a repair, pause or removal has ended it without a savepoint. A Millrace extension.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_on_request: bool,
     /// Always `STREAMING`.
     pub job_type: String,
     /// `Default` or `Adaptive`.

@@ -56,6 +56,9 @@ pub struct JobSummary {
     pub duration: i64,
     /// Its status.
     pub state: JobStatus,
+    /// Whether it is `FAILED` only because a repair, pause or removal has ended it without a savepoint. A Millrace extension.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_on_request: bool,
     /// When its status last changed, in milliseconds since 1970.
     pub last_modification: i64,
     /// Number of its subtasks by state.

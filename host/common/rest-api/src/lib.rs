@@ -11,6 +11,7 @@ mod bundles;
 pub mod cells;
 mod checkpoints;
 mod cluster;
+mod cluster_summary;
 mod declarations;
 mod deployments;
 mod failed_records;
@@ -60,10 +61,11 @@ pub use cluster::{
     AllocatedSlot, ClusterConfig, ClusterOverview, Features, Hardware, MemoryConfiguration, Metric, Resource,
     TaskManagerDetails, TaskManagerFigures, TaskManagerInfo, TaskManagerList,
 };
+pub use cluster_summary::{ClusterSummary, TenantLoad};
 pub use declarations::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion};
 pub use deployments::{
-    ClusterDeployments, DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus,
-    DeploymentVersion, DeploymentVersions, RollbackRequest, TenantDeployment, VersionOutcome,
+    ClusterDeployments, CodeFile, DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus,
+    DeploymentVersion, DeploymentVersions, RollbackRequest, TenantDeployment, VersionCode, VersionOutcome,
 };
 pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
 pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList, SecretStored};

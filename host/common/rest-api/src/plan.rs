@@ -74,6 +74,9 @@ pub struct PlanOperator {
     pub component: Option<String>,
     /// Its segment, from 0. Operators of a segment run in the same instance.
     pub segment: usize,
+    /// For a source that reads one of the cluster's streams: `stream:NAME`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
     /// For a sink whose output the cluster stores: `stream:NAME` or `table:NAME`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destination: Option<String>,

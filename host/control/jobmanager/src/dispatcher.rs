@@ -5,6 +5,7 @@ mod abandoning;
 mod autoscaling;
 pub(crate) mod bundles;
 pub(crate) mod claims;
+mod code;
 mod draining;
 pub(crate) mod dry_run;
 mod environment;

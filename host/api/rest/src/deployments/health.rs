@@ -2,7 +2,7 @@
 
 use millrace_job_core::JobView;
 use millrace_job_core::declared::Declaration;
-use millrace_jobmanager::{ClusterStats, Scoped, TenantDispatcher, TenantNamedJobs, now};
+use millrace_jobmanager::{ClusterStats, JobInfo, Scoped, TenantDispatcher, TenantNamedJobs, now};
 use millrace_rest_api::DataWarning;
 use millrace_types::{Warning, WarningCode};
 
@@ -16,13 +16,20 @@ pub(crate) async fn of_deployment(
     declaration: &Declaration,
     stats: &ClusterStats,
 ) -> Vec<Warning> {
-    let dispatcher = tenant.dispatcher();
-    let Some(job) = declaration.current.as_ref().and_then(|run| dispatcher.job(run.job).ok()) else {
-        return Vec::new();
-    };
+    match declaration.current.as_ref().and_then(|run| tenant.dispatcher().job(run.job).ok()) {
+        Some(job) => of_job(state, tenant, &job, stats).await,
+        None => Vec::new(),
+    }
+}
 
-    let mut warnings = of_data(&data_warnings_of(&job, stats));
-    warnings.extend(of_progress(state, &dispatcher, &job.view).await);
+pub(crate) async fn of_job(
+    state: &RestState,
+    tenant: &TenantNamedJobs,
+    job: &JobInfo,
+    stats: &ClusterStats,
+) -> Vec<Warning> {
+    let mut warnings = of_data(&data_warnings_of(job, stats));
+    warnings.extend(of_progress(state, &tenant.dispatcher(), &job.view).await);
     for secret in tenant.outdated_secrets(job.view.job) {
         let text = format!(
             "the secret \"{secret}\" has changed, and the job still uses its old value: deploy again with \
@@ -30,7 +37,7 @@ pub(crate) async fn of_deployment(
         );
         warnings.push(job.adapt_warning(&WarningCode::OutdatedSecret.warning(text)));
     }
-    for secret in tenant.removed_secrets(&job) {
+    for secret in tenant.removed_secrets(job) {
         warnings.push(WarningCode::MissingSecret.warning(format!(
             "the secret \"{secret}\" was removed, so the job cannot restart or resume: set it again, or deploy a version \
              without it"

@@ -25,10 +25,10 @@ use crate::planning::uploads::{BundleUpload, has_source};
 pub(crate) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 /// The directory of the files that a build or the cluster has added to a component.
-const GENERATED_FILES: &str = ".millrace/";
+pub(super) const GENERATED_FILES: &str = ".millrace/";
 
 /// Maximum number of a bundle's files that are listed.
-const LISTED_FILES_MAX: usize = 1_000;
+pub(super) const LISTED_FILES_MAX: usize = 1_000;
 
 pub(super) struct CheckedUpload<'a> {
     id: BundleId,

@@ -88,6 +88,17 @@ impl JobInfo {
         root_failure(&self.view).map(|failure| failure.remedy_codes.names()).unwrap_or_default()
     }
 
+    /// Returns whether its status says that it has failed, although a user has ended it.
+    pub fn has_ended_on_request(&self) -> bool {
+        if self.view.status != JobStatus::Failed {
+            return false;
+        }
+
+        // The view ends a moment before the record does.
+        let failure = self.record.failure.clone().or_else(|| root_failure(&self.view));
+        failure.is_some_and(|failure| failure.is_end_on_request())
+    }
+
     /// Returns the TaskManagers that have tasks of the job.
     pub fn task_managers(&self) -> BTreeSet<TaskManagerId> {
         live_tasks(&self.view).into_iter().map(|(_, task_manager)| task_manager).collect()
