@@ -198,7 +198,7 @@ test-dashboard:
 # Run a file of web-ui/e2e in a browser.
 [group("suites")]
 test-browser NAME:
-    node --test web-ui/e2e/{{NAME}}.test.js
+    {{packages}} node --test web-ui/e2e/{{NAME}}.test.js
 
 # Cargo replays the warnings of crates that are already compiled.
 _lint-rust:

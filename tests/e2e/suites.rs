@@ -34,10 +34,13 @@ macro_rules! suites {
 suites! {
     c: "test-c",
     dashboard: "test-dashboard",
+    dashboard_deploying: "test-browser" "deploying",
     dashboard_hosted: "test-browser" "hosted",
     dashboard_jobs: "test-browser" "jobs",
+    dashboard_overview: "test-browser" "overview",
     dashboard_pages: "test-browser" "pages",
     dashboard_session: "test-browser" "session",
+    dashboard_starters: "test-browser" "starters",
     go: "test-go" "-skip=^TestBuilt",
     go_built: "test-go" "-run=^TestBuilt",
     java: "test-java" "-Dtest=*Test,!BuiltTest",

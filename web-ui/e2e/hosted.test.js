@@ -7,13 +7,12 @@ import { createHmac } from "node:crypto";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { drop, launch, open, screenshot } from "./support/browser.js";
+import { drop, launch, screenshot } from "./support/browser.js";
 import { COPY_PROGRAM, ECHO_PROGRAM, FAILING_PROGRAM, nativeBundle } from "./support/bundle.js";
 import { ADMIN, Cluster, until } from "./support/cluster.js";
+import { addTenant, editorOf, MARKUP, outputRecord, textOf, withPage } from "./support/customer.js";
 import { startProxy } from "./support/proxy.js";
-import { closeMessages, confirm, download, entries, follow, go, inspect, picture, press, record, row, send, signIn, upload } from "./support/user.js";
-
-const MARKUP = '<img src=x onerror="alert(1)">';
+import { closeMessages, confirm, download, entries, follow, go, inspect, picture, press, record, row, send, upload } from "./support/user.js";
 
 let cluster;
 let browser;
@@ -30,29 +29,8 @@ after(async () => {
   await cluster?.stop();
 });
 
-/** Adds a tenant, and returns a token of it. */
-async function customer(name, role = "developer") {
-  await cluster.request("POST", "/tenants", { name });
-  return (await cluster.as(name).request("POST", "/tokens", { role, name: "laptop" })).token;
-}
-
-/** Signs in with a token, acts, and takes a screenshot if that fails. */
-async function signedIn(token, act) {
-  const page = await open(browser, proxy.url, { proxied: true });
-  page.on("dialog", (dialog) => page.faults.push(`a script has run: ${dialog.message()}`));
-  page.on("request", (request) => /^(blob|data):/.test(request.url()) || request.url().startsWith(proxy.url) || page.faults.push(`outside the prefix: ${request.url()}`));
-  try {
-    await signIn(page, token);
-    await page.locator('[data-testid="connection"][data-state="live"]').waitFor();
-    await act(page);
-    assert.deepEqual(page.faults, []);
-  } catch (error) {
-    await screenshot(page, `failed-hosted-${Date.now()}`);
-    throw error;
-  } finally {
-    await page.context().close();
-  }
-}
+const customer = (name, role) => addTenant(cluster, name, role);
+const signedIn = (token, act) => withPage(browser, proxy.url, token, act, { proxied: true });
 
 function copying(name, source, sink) {
   return nativeBundle(name, { read: `native-source = ${source}`, write: `native-sink = ${sink}` }, [["read", "write"]], { partitioning: "forward" });
@@ -76,17 +54,24 @@ async function post(page, lines) {
   await press(page, "Post");
 }
 
+/** Runs the example query of the first page, and returns its script. */
+async function runExample(page) {
+  await follow(page, "run an example query");
+  const script = await textOf(editorOf(page, "Statements"));
+  await press(page, "Run");
+  await follow(page, "Open the job");
+  await stateIs(page, "RUNNING");
+  return script;
+}
+
 test("a customer runs the example, posts to it, and goes on from a savepoint that was away", async () => {
   await signedIn(await customer("acme"), async (page) => {
     assert.deepEqual(await entries(page), ["Overview", "Deployments", "SQL", "Submit", "Tables", "Streams", "Files", "Savepoints", "Account"]);
-    await press(page, "Run the example");
-    await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
-    await press(page, "Post");
-    await record(page, "HELLO, MILLRACE").waitFor();
-    await inspect(page, "first-steps");
-    await picture(page, "first-steps");
-
+    const script = await runExample(page);
+    await go(page, "Streams");
     await follow(page, "example-in");
+    await post(page, ["Hello, Millrace"]);
+    await page.getByText("Stored as record 0.").waitFor();
     const orders = ["tea", "flour", "oats", "rye", "honey", "barley", "salt", "yeast"].map((item, at) => JSON.stringify({ order: 1041 + at, item, amount: (at * 7) % 5 + 1 }));
     await post(page, orders);
     await page.getByText("Stored as records 1 to 8.").waitFor();
@@ -106,9 +91,6 @@ test("a customer runs the example, posts to it, and goes on from a savepoint tha
     await go(page, "Streams");
     await follow(page, "example-out");
     await record(page, sent.toUpperCase()).waitFor();
-    await go(page, "Overview");
-    await follow(page, "change the query");
-    const script = await page.getByLabel("Statements").inputValue();
     await go(page, "Overview");
     await follow(page.getByTestId("jobs-running"), "first-steps");
     await press(page, "Stop");
@@ -196,6 +178,7 @@ test("a customer queries a stream, mends a mistake, sees rows change, leaves no 
     await press(page, "Query");
     await editor.fill("SELECT item, total FROM ");
     await editor.pressSequentially("sa");
+    await page.getByRole("option", { name: "sales" }).waitFor();
     await editor.press("Tab");
     await press(page, "Run");
     await page.getByLabel("Show a chart").check();
@@ -329,12 +312,14 @@ test("a customer repairs a failing deployment, previews a change, and rolls it b
     await append("tea");
     await page.getByTestId("last-failure").getByText("exited with status 2").waitFor();
     await closeMessages(page);
-    await inspect(page, "deployment-failing");
 
     await press(page, "Deploy a fix");
     await chooseProgram(page, "Code", "copy.wasm", COPY_PROGRAM);
+    await send(page, "Preview", { "Sample input": "milk" });
+    await page.getByText("The new version gets past the failure.").waitFor();
+    await inspect(page, "deployment-fix");
     await confirm(page, "Deploy");
-    await record(page, "tea").waitFor();
+    await outputRecord(page, "tea").waitFor();
 
     await closeMessages(page);
     await press(page, "Preview");
@@ -351,11 +336,10 @@ test("a customer repairs a failing deployment, previews a change, and rolls it b
     await confirm(page, "Roll back");
     await row(page, "Versions", "CURRENT", "Rollback to version 2").waitFor();
     await append("oat");
-    await record(page, "oat").waitFor();
-    assert.deepEqual(await page.getByTestId("record").allTextContents(), ["tea", "hidden", "oat"]);
+    await outputRecord(page, "oat").waitFor();
+    assert.deepEqual(await page.getByRole("list", { name: "Output records" }).getByTestId("record").allTextContents(), ["tea", "hidden", "oat"]);
     await page.getByTestId("stat-lag").getByText(/^0/).waitFor();
     await closeMessages(page);
-    await screenshot(page, "deployment");
 
     await press(page, "Remove");
     await confirm(page, "Remove");
@@ -502,9 +486,13 @@ test("the operator adds a tenant, limits it, sees its job, suspends it and purge
 
     // Requests, events and downloads all have to name the tenant.
     await go(page, "Overview");
-    await press(page, "Run the example");
-    await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
+    await runExample(page);
+    await go(page, "Streams");
+    await follow(page, "example-in");
     await post(page, ["for globex"]);
+    await page.getByText("Stored as record 0.").waitFor();
+    await go(page, "Streams");
+    await follow(page, "example-out");
     await record(page, "FOR GLOBEX").waitFor();
     await go(page, "Files");
     await upload(page, "Upload files", "own.txt", "of globex");

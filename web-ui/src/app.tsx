@@ -13,6 +13,9 @@ import { Loading, Notice } from "./ui/states";
 const JobPage = lazy(() => import("./pages/job/JobPage"));
 const DeploymentsPage = lazy(() => import("./pages/deployments/DeploymentsPage"));
 const DeploymentPage = lazy(() => import("./pages/deployments/DeploymentPage"));
+const EditPage = lazy(() => import("./pages/deployments/workbench/EditPage"));
+const VersionPage = lazy(() => import("./pages/deployments/versions/VersionPage"));
+const StarterPage = lazy(() => import("./pages/start/StarterPage"));
 const SubmitPage = lazy(() => import("./pages/submit/SubmitPage"));
 const SqlPage = lazy(() => import("./pages/sql/SqlPage"));
 const TablesPage = lazy(() => import("./pages/tables/TablesPage"));
@@ -45,7 +48,8 @@ function Pages() {
   const live = useClusterStream();
   const route = useRoute();
   const main = useRef<HTMLElement>(null);
-  const page = route.path.slice(0, 2).join("/");
+  // Further parts of a path choose a tab, except below a deployment.
+  const page = (route.path[0] === "deployment" ? route.path : route.path.slice(0, 2)).join("/");
   const shown = useRef(page);
 
   // Keyboard and screen reader users continue at the top of the new page.
@@ -74,6 +78,14 @@ function Pages() {
   );
 }
 
+function deploymentPageOf(name: string, { path: [, , part, number], query }: Route) {
+  const owner = query.get("owner");
+  const key = `${owner}/${name}/${number}`;
+  if (part === "edit") return <EditPage key={key} name={name} owner={owner} />;
+  if (part === "version" && number !== undefined) return <VersionPage key={key} name={name} owner={owner} number={number} />;
+  return <DeploymentPage key={key} name={name} owner={owner} />;
+}
+
 function pageOf(route: Route) {
   const [page, id] = route.path;
   switch (page) {
@@ -85,7 +97,9 @@ function pageOf(route: Route) {
     case "deployments":
       return <DeploymentsPage />;
     case "deployment":
-      return id === undefined ? <DeploymentsPage /> : <DeploymentPage key={id} name={id} owner={route.query.get("owner")} />;
+      return id === undefined ? <DeploymentsPage /> : deploymentPageOf(id, route);
+    case "starter":
+      return id === undefined ? <DeploymentsPage /> : <StarterPage key={id} file={id} />;
     case "submit":
       return <SubmitPage route={route} />;
     case "sql":

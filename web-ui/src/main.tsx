@@ -10,6 +10,7 @@ import { Notifications } from "@mantine/notifications";
 import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
+import { followSignOuts } from "./api/drafts";
 import { hasStatus } from "./api/errors";
 import { keys } from "./api/keys";
 import { returnFromProvider } from "./api/provider";
@@ -31,6 +32,8 @@ const client: QueryClient = new QueryClient({
     mutations: { networkMode: "always" },
   },
 });
+
+followSignOuts();
 
 void returnFromProvider().then((signInFailure) => {
   const root = document.getElementById("root");

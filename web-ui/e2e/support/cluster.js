@@ -2,11 +2,12 @@
  * Runs a cluster of real processes: a JobManager and TaskManagers, with their data in their own folder. They die with
  * the test's process, however it ends.
  */
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 
 export const repository = resolve(import.meta.dirname, "../../..");
 
@@ -97,6 +98,11 @@ export class Cluster {
   /** Starts a cluster with one TaskManager that requires tokens. */
   static startHosted(slots, options = []) {
     return Cluster.start(1, slots, ["-D", "security.authentication.enabled=true", "-D", `security.authentication.admin-token=${ADMIN}`, ...options], ADMIN);
+  }
+
+  /** Gives a hosted cluster the runtime for source in `python` or `javascript`. */
+  async installRuntime(language) {
+    await promisify(execFile)(program, ["runtimes", "install", language, "-m", this.address, "--token", ADMIN]);
   }
 
   /** Returns this cluster with requests that act for a tenant. */

@@ -1,7 +1,7 @@
 /** Builds the upload form from files that the user has chosen together. */
 
 /** In order of precedence: a zip beside a program is data, such as an interpreter's library, and so is a script. */
-const BUNDLE_NAMES = [/\.mrb$/i, /\.wasm$/i, /\.zip$/i, /^app\.(py|js)$/, /\.(py|m?js)$/];
+const BUNDLE_NAMES = [/\.mrb$/i, /\.wasm$/i, /\.zip$/i, /^app\.(py|js|ts)$/, /\.(py|m?js)$/, /\.(ts|sql)$/];
 
 function findBundle(files: File[]): File {
   const candidates = BUNDLE_NAMES.map((pattern) => files.filter(({ name }) => pattern.test(name)));

@@ -1,4 +1,5 @@
 /** Splits the text of a failure, as `host/common/types/src/failure/display.rs` writes it. */
+import { withoutTerminalCodes } from "./terminal";
 
 export interface Frame {
   name: string;
@@ -19,7 +20,7 @@ const FRAME = /^\s+at /;
 
 /** `shownCode` is an error code that the page already shows, and that the cause therefore omits. */
 export function parseFailure(text: string, shownCode?: string): FailureParts {
-  const [firstLine = "", ...lines] = text.split("\n");
+  const [firstLine = "", ...lines] = withoutTerminalCodes(text).split("\n");
   const parts: FailureParts = { cause: firstLine, details: [], frames: [], remedy: null };
   if (shownCode !== undefined && firstLine.startsWith(`${shownCode}: `)) {
     parts.cause = firstLine.slice(`${shownCode}: `.length);

@@ -20,6 +20,11 @@ export function isTerminal(state: JobStatus): boolean {
   return TERMINAL.has(state);
 }
 
+/** A repair ends the job that it replaces as FAILED, because only that keeps its checkpoints. Nothing has gone wrong. */
+export function shownState(job: Pick<ListedJob, "state" | "ended-on-request">): JobStatus | "ENDED" {
+  return job["ended-on-request"] ? "ENDED" : job.state;
+}
+
 /** Returns the records per second that jobs read in total; null if none of them reports a rate. */
 export function rateOf(jobs: readonly ListedJob[]): number | null {
   const known = jobs.map((job) => job["records-per-second"]).filter((rate) => typeof rate === "number");

@@ -1,5 +1,6 @@
 /** In the header: who is signed in, and an admin's switch between tenants. */
 import { NativeSelect } from "@mantine/core";
+import { forgetUserInAllTabs } from "../api/drafts";
 import { usePath } from "../api/queries";
 import { signOut } from "../api/session";
 import type { SessionInfo, TenantList } from "../api/types";
@@ -27,12 +28,10 @@ export function Account({ session }: { session: SessionInfo }) {
   );
 }
 
-/** Loads the page again, so that the next user finds nothing of this one. */
 export function SignOut() {
   const leave = () => runOperation({ going: "Signing out", done: "You are signed out", failed: "You are still signed in" }, async () => {
     await signOut();
-    sessionStorage.clear();
-    location.replace(location.pathname);
+    forgetUserInAllTabs();
   });
   return <button type="button" className="plainbutton" onClick={() => void leave()}>Sign out</button>;
 }

@@ -30,7 +30,8 @@ export const PAGES: Page[] = [
 
 /** The pages of single objects, each with the page that lists them. */
 export const PARENTS: Readonly<Record<string, string>> = {
-  job: "overview", deployment: "deployments", sql: "sql", table: "tables", stream: "streams", files: "files", taskmanager: "taskmanagers",
+  job: "overview", deployment: "deployments", starter: "deployments", sql: "sql", table: "tables", stream: "streams", files: "files",
+  taskmanager: "taskmanagers",
 };
 
 /** Returns the path that another tenant has in place of this one: no job, stream or folder is theirs too. */

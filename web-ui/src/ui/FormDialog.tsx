@@ -6,6 +6,7 @@ import { Button, Modal } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { type ReactNode, useEffect, useState } from "react";
 import { useRefresh } from "../api/queries";
+import { ErrorBanner } from "./ErrorBanner";
 
 interface FormDialogProps<T> {
   title: string;
@@ -35,7 +36,7 @@ export function FormDialog<T>({ title, confirm, danger = false, disabled = false
         if (!disabled && !sending.isPending) sending.mutate(undefined, { onSuccess: onSent ?? onClose });
       }}>
         {children}
-        {sending.error !== null && <p className="banner tone-bad wrap-anywhere" role="alert">{sending.error.message}</p>}
+        {sending.error !== null && <ErrorBanner text={sending.error.message} />}
         <div className="row" style={{ justifyContent: "flex-end" }}>
           <Button variant="default" onClick={onClose} data-autofocus={danger || undefined}>Go back</Button>
           {buttons}

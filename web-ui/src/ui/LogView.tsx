@@ -4,6 +4,7 @@ import { useDeferredValue, useEffect, useMemo, useRef, useState } from "react";
 import { usePath, useText } from "../api/queries";
 import type { JobLog } from "../api/types";
 import { formatCount, plural } from "../format/numbers";
+import { withoutTerminalCodes } from "../format/terminal";
 import { Notice, Shown } from "./states";
 
 /** Maximum number of lines shown. */
@@ -30,7 +31,7 @@ export function LogLines({ log, empty }: { log: string; empty: string }) {
   const [follow, setFollow] = useState(true);
   const wanted = useDeferredValue(filter.trim().toLowerCase());
   const box = useRef<HTMLPreElement>(null);
-  const all = useMemo(() => log.split("\n").filter((line) => line !== ""), [log]);
+  const all = useMemo(() => withoutTerminalCodes(log).split("\n").filter((line) => line !== ""), [log]);
   const found = useMemo(() => (wanted === "" ? all : all.filter((line) => line.toLowerCase().includes(wanted))), [all, wanted]);
   const shown = found.slice(-LINES_MAX);
   useEffect(() => {

@@ -1,7 +1,7 @@
 /** What the pages of named jobs share. */
 import { notifications } from "@mantine/notifications";
 import type { ReactElement } from "react";
-import type { DeploymentChange, DeploymentStatus, VersionOutcome } from "../../api/types";
+import type { DeploymentChange, DeploymentInfo, DeploymentStatus, VersionOutcome } from "../../api/types";
 import { showWarnings } from "../../ui/operation";
 
 const TONES: Record<DeploymentStatus | VersionOutcome, string> = {
@@ -30,12 +30,18 @@ export function Status({ status, resting = false, testid }: StatusProps): ReactE
   return <span className={`badge tone-${TONES[status]}`} title={hint} data-testid={testid}>{resting ? "RESTING" : status.toUpperCase()}</span>;
 }
 
+export function whyBusy({ status }: DeploymentInfo): string | null {
+  return status === "changing" ? "Another change is under way." : null;
+}
+
 /** Reports the response to a change, which may still be under way. */
 export function announce({ name, status, action, version, savepoint, warnings, unverified }: DeploymentChange): void {
   let message = savepoint == null ? `Version ${version ?? "–"}` : `Its state is in ${savepoint}`;
   if (action === "keep" && status !== "removed") message = "Nothing had to change.";
   if (status === "changing") message = "The outcome will appear on its page.";
+  // What could not be checked is no fault of a change that has succeeded. The table of versions keeps it.
+  if (unverified.length > 0) message += `\nNot checked beforehand: ${unverified.join("; ")}.`;
 
   notifications.show({ color: "mill", title: `${name}: ${status}`, message, closeButtonProps: { "aria-label": "Close the message" } });
-  showWarnings(`${name} has warnings`, [...warnings, ...unverified]);
+  showWarnings(`${name} has warnings`, warnings);
 }

@@ -4,7 +4,7 @@ import { usePath } from "../../api/queries";
 import type { ExceptionEntry, JobAccumulators, JobDetails } from "../../api/types";
 import { formatBytes, formatCount, plural, toNumber } from "../../format/numbers";
 import { elapsed, formatDateTime, formatDuration } from "../../format/times";
-import { isTerminal } from "../../live/jobs";
+import { isTerminal, shownState } from "../../live/jobs";
 import { Link } from "../../router";
 import { JobWarnings } from "../../ui/DataWarnings";
 import { StateBadge } from "../../ui/parts";
@@ -28,7 +28,7 @@ export function JobHeader({ job, failures, isFailureListed }: JobHeaderProps) {
     <div className="jobhead">
       <div className="pagehead">
         <h1 className="wrap-anywhere">{job.name}</h1>
-        <StateBadge state={job.state} testid="job-state" />
+        <StateBadge state={shownState(job)} testid="job-state" />
         <span className="spread" />
         <Actions job={job} />
       </div>

@@ -18,12 +18,18 @@ interface LastFailureProps {
 
 export function LastFailure({ job, failures, isListed }: LastFailureProps) {
   const now = useNow();
+  if (job["ended-on-request"]) {
+    return <p className="banner tone-info" role="status">A repair, pause or removal has ended this job, and kept its checkpoints. The REST API reports that as FAILED.</p>;
+  }
+
   const found = lastFailure(job.state, failures, now);
   if (found === null) return null;
 
   // A named job changes through its deployment, which records each version.
   const jarId = job.deployment == null ? job["jar-id"] : null;
-  const setOptions = jarId == null ? undefined : (flinkConfiguration: Record<string, string>) => repair(job, { jarId, flinkConfiguration });
+  const setOptions = jarId == null ? undefined : async (flinkConfiguration: Record<string, string>) => {
+    await repair(job, { jarId, flinkConfiguration });
+  };
   const { stacktrace, remedyCodes } = found.newest;
   const remedies = <Remedies job={job.jid} failure={stacktrace} remedyCodes={remedyCodes} setOptions={setOptions}><RepairButton job={job} /></Remedies>;
   if (isListed) return remedies;

@@ -45,7 +45,7 @@ export function JobsTable({ title, jobs, empty, running = false, testid }: JobsT
     <Panel title={title} aside={aside} flush testid={testid}>
       {rows.length === 0 ? (
         <Notice title={jobs.length === 0 ? empty : "No job matches the filter"}>
-          {jobs.length === 0 && running ? "Drop a bundle on the Submit page, or use millrace run." : undefined}
+          {jobs.length === 0 && running ? "Create a deployment, or use millrace deploy." : undefined}
         </Notice>
       ) : (
         <VirtualTable label={title} className={`jobs ${running ? "" : "ended"}`} columns={columns} rows={rows} rowKey={(job) => job.jid}

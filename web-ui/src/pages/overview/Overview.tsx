@@ -1,82 +1,102 @@
-/** The first page: the cluster's resources, its jobs and recent failures. */
+/** The first page: a tenant's deployments, jobs and usage. For the operator, the whole cluster comes first. */
 import { useLocalStorage } from "@mantine/hooks";
-import { useMemo } from "react";
-import type { ClusterOverview, ListedJob } from "../../api/types";
-import { useJobs, useOverview } from "../../api/queries";
+import { lazy, type ReactElement, Suspense, useMemo } from "react";
+import { DEPLOYMENT_POLL_MS } from "../../api/deployments";
+import { useJobs, useOverview, usePath } from "../../api/queries";
 import { useMay, useSession } from "../../api/session";
-import { formatCount, formatRate } from "../../format/numbers";
-import { isTerminal, rateOf } from "../../live/jobs";
-import { Stat } from "../../ui/parts";
-import { Shown } from "../../ui/states";
+import { CHOSEN_TENANT } from "../../api/tenant";
+import type { ClusterSummary, DeploymentList, ListedJob, QuotaList } from "../../api/types";
+import { isTerminal } from "../../live/jobs";
+import { Loading, Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
 import { EXAMPLE } from "../start/example";
 import { FirstSteps } from "../start/FirstSteps";
-import { Failures } from "./Failures";
+import { OwnFailures } from "./Failures";
+import { ClusterSlots, JobFigures, OwnSlots } from "./Figures";
 import { JobsTable } from "./JobsTable";
+import { OwnDeployments } from "./OwnDeployments";
+import { Usage } from "./Usage";
 import "./overview.css";
 
-export function Overview() {
+const AllTenants = lazy(() => import("./AllTenants"));
+const Machines = lazy(() => import("./Machines"));
+
+/** Every cluster has this tenant. It is that of the people who run the cluster. */
+const DEFAULT_TENANT = "default";
+
+const QUOTAS_POLL_MS = 5_000;
+
+export function Overview(): ReactElement {
   usePageTitle("Overview");
   const jobs = useJobs();
+  const session = useSession().data;
+  const tenant = session?.tenant ?? DEFAULT_TENANT;
+  const isOperator = session?.role === "admin" && (CHOSEN_TENANT === null || CHOSEN_TENANT === DEFAULT_TENANT);
+  const summary = usePath<ClusterSummary>("/cluster/summary", { pollMs: DEPLOYMENT_POLL_MS, enabled: isOperator });
+
+  // Without a summary, the page still shows the machines, which may be why there is none.
+  const hosted = summary.data !== undefined && summary.data.tenants > 1 ? summary.data : null;
+  const loading = <Loading label="Loading the cluster's summary" />;
   return (
     <>
       <h1 className="visually-hidden">Overview</h1>
-      <Shown of={jobs} what="Jobs">{(list) => <Jobs jobs={list.jobs} />}</Shown>
+      {summary.isLoading ? loading : (
+        <div className="stack">
+          {hosted !== null && (
+            <>
+              <Suspense fallback={loading}><AllTenants summary={hosted} /></Suspense>
+              <h2 className="overview-heading">The tenant {tenant}</h2>
+            </>
+          )}
+          <Shown of={jobs} what="Jobs">
+            {(list) => <OwnTenant tenant={tenant} jobs={list.jobs} isBelowCluster={hosted !== null} showsMachines={isOperator && hosted === null} />}
+          </Shown>
+        </div>
+      )}
     </>
   );
 }
 
-function Jobs({ jobs }: { jobs: ListedJob[] }) {
-  const overview = useOverview();
+interface OwnTenantProps {
+  tenant: string;
+  jobs: ListedJob[];
+  /** Whether the page already shows the cluster's slots, machines and failures. */
+  isBelowCluster: boolean;
+  showsMachines: boolean;
+}
+
+function OwnTenant({ tenant, jobs, isBelowCluster, showsMachines }: OwnTenantProps): ReactElement {
+  const overview = useOverview().data;
+  const quotas = usePath<QuotaList>("/quotas", { pollMs: QUOTAS_POLL_MS }).data?.quotas ?? [];
+  const deployments = usePath<DeploymentList>("/deployments", { pollMs: DEPLOYMENT_POLL_MS }).data?.deployments ?? [];
   const running = useMemo(() => jobs.filter((job) => !isTerminal(job.state)), [jobs]);
   const ended = useMemo(() => jobs.filter((job) => isTerminal(job.state)), [jobs]);
-  const [isHidden, setHidden] = useLocalStorage({ key: `millrace-first-steps-hidden-${useSession().data?.tenant}`, defaultValue: false, getInitialValueInEffect: false });
-  const isNew = useMay("developer") && !isHidden && jobs.every(({ name }) => name === EXAMPLE.job);
+
+  const [isHidden, setHidden] = useLocalStorage({ key: `millrace-first-steps-hidden-${tenant}`, defaultValue: false, getInitialValueInEffect: false });
+  const isNew = useMay("developer") && !isBelowCluster && !isHidden && jobs.every(({ name }) => name === EXAMPLE.job);
+
+  // Free slots of the cluster would promise more than a quota allows, and tell a customer about other tenants.
+  const slots = quotas.find(({ quota }) => quota === "slots");
+  const showsClusterSlots = tenant === DEFAULT_TENANT && !isBelowCluster && slots?.limit == null;
   return (
-    <div className="stack">
+    <>
       {isNew && <FirstSteps jobs={jobs} onHide={() => setHidden(true)} />}
-      <Shown of={overview} what="Overview">{(found) => <Figures overview={found} running={running} />}</Shown>
+      <dl className="stats" style={{ margin: 0 }}>
+        {showsClusterSlots && overview !== undefined ? <ClusterSlots overview={overview} /> : <OwnSlots quota={slots} />}
+        <JobFigures jobs={jobs} running={running} />
+      </dl>
       <div className="overview">
         <div className="stack">
-          <JobsTable title="Running jobs" jobs={running} empty="No job is running" running testid="jobs-running" />
+          {deployments.length > 0 && <OwnDeployments deployments={deployments} />}
+          <JobsTable title="Running jobs" jobs={running} empty={isBelowCluster ? "This tenant runs no job" : "No job is running"} running testid="jobs-running" />
           <JobsTable title="Completed jobs" jobs={ended} empty="No job has ended yet" testid="jobs-completed" />
         </div>
-        <Failures jobs={jobs} />
+        <div className="stack">
+          {!isBelowCluster && <OwnFailures jobs={jobs} />}
+          <Usage tenant={tenant} quotas={quotas} />
+          {showsMachines && <Suspense><Machines /></Suspense>}
+        </div>
       </div>
-    </div>
-  );
-}
-
-interface FiguresProps {
-  overview: ClusterOverview;
-  running: readonly ListedJob[];
-}
-
-function Figures({ overview, running }: FiguresProps) {
-  const [total, free] = [overview["slots-total"], overview["slots-available"]];
-  const restarting = running.filter((job) => job.state === "RESTARTING" || job.state === "FAILING").length;
-  const used = total - free;
-  const rate = rateOf(running);
-  // A `null` rate is not known yet. An absent rate will not arrive: the list was polled, or the server reports no
-  // rates.
-  const isAwaited = rate === null && running.some((job) => job.state === "RUNNING" && job["records-per-second"] === null);
-  return (
-    <dl className="stats" style={{ margin: 0 }}>
-      <Stat label="Slots in use" testid="stat-slots" note={
-        <span className="bar" style={{ marginTop: 6 }} aria-hidden="true"><span className="busy" style={{ width: `${total === 0 ? 0 : (used / total) * 100}%` }} /></span>
-      }>
-        {formatCount(used)} <span className="of">of {formatCount(total)}</span>
-      </Stat>
-      <Stat label="TaskManagers" testid="stat-taskmanagers" note={`${formatCount(free)} slots free`}>{formatCount(overview.taskmanagers)}</Stat>
-      <Stat label="Records in" testid="stat-records" busy={isAwaited} note="from sources, all running jobs">
-        {formatRate(rate)}
-      </Stat>
-      <Stat label="Running jobs" testid="stat-running" note={restarting > 0 ? `${restarting} restarting` : "none restarting"}>{formatCount(running.length)}</Stat>
-      <Stat label="Finished" testid="stat-finished">{formatCount(overview["jobs-finished"])}</Stat>
-      <Stat label="Canceled" testid="stat-cancelled">{formatCount(overview["jobs-cancelled"])}</Stat>
-      <Stat label="Failed" testid="stat-failed">
-        <span style={overview["jobs-failed"] > 0 ? { color: "var(--m-bad)" } : undefined}>{formatCount(overview["jobs-failed"])}</span>
-      </Stat>
-    </dl>
+    </>
   );
 }

@@ -1,9 +1,10 @@
 /** An editor for SQL, with the plan and the results of its script. A link may choose the text, but never runs it. */
 import { Button, NativeSelect } from "@mantine/core";
-import { useSessionStorage } from "@mantine/hooks";
 import { useState } from "react";
+import { useDraft } from "../../api/drafts";
 import { useBundles } from "../../api/queries";
-import { useMay, useSession } from "../../api/session";
+import { useMay } from "../../api/session";
+import { CodeEditor } from "../../editor/CodeEditor";
 import { Link, type Route } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
 import { Panel } from "../../ui/parts";
@@ -11,22 +12,22 @@ import { usePageTitle } from "../../ui/usePageTitle";
 import { EXAMPLE_SCRIPT } from "../start/example";
 import { useCatalog } from "../tables/catalog";
 import { namesOf } from "./completion";
-import { Editor } from "./Editor";
 import { Results } from "./Results";
 import type { Run } from "./run";
 import { IN_EDITOR, NEW_TABLE, SAMPLE, streamQuery, tableQuery } from "./scripts";
+import { useNameCompletion } from "./useNameCompletion";
 import { isCancellable, useRun } from "./useRun";
 import "./sql.css";
 
 export default function SqlPage({ route }: { route: Route }) {
   usePageTitle("SQL");
-  const names = namesOf(useCatalog().data ?? []);
-  const key = `millrace-draft-${useSession().data?.tenant}/${route.path.join("/")}`;
-  const [text, setText] = useSessionStorage({ key, defaultValue: firstScript(route), getInitialValueInEffect: false });
+  const completion = useNameCompletion(namesOf(useCatalog().data ?? []));
+  const draft = useDraft<string>(route.path.join("/"));
+  const text = draft.value ?? firstScript(route);
   const [functions, setFunctions] = useState("");
   const mayRun = useMay("developer");
   const { run, start, cancel } = useRun();
-  // The mark is gone for good after an edit: it would move the caret again if the text came back.
+  // A mistake that is reported after an edit would mark the wrong place.
   const [isEdited, setEdited] = useState(false);
   const savepoint = route.query.get("savepoint");
   const mistake = run?.description?.error ?? null;
@@ -41,7 +42,7 @@ export default function SqlPage({ route }: { route: Route }) {
   };
   const edit = (changed: string) => {
     setEdited(true);
-    setText(changed);
+    draft.set(changed);
   };
 
   return (
@@ -50,16 +51,17 @@ export default function SqlPage({ route }: { route: Route }) {
       <div className="stack">
         <Panel title="Script" aside={<span className="dim small">The catalog keeps declarations that are not TEMPORARY</span>} flush>
           {savepoint && <p className="partline wrap-anywhere">The job starts from <code>{savepoint}</code>. <Link to={route.path}>Start without state</Link></p>}
-          <Editor text={text} mistake={isEdited ? null : mistake} names={names} onChange={edit} onRun={() => send(!mayRun)} />
+          <CodeEditor label="Statements" fileName="script.sql" text={text} mistake={isEdited ? null : mistake} extension={completion}
+            onChange={edit} onRun={() => send(!mayRun)} />
           {mistake !== null && (
-            <p id="sql-mistake" className="partline refusal sqlmessage" role="alert"><strong>Line {mistake.line}, column {mistake.column}:</strong> {mistake.message}</p>
+            <p className="partline refusal sqlmessage" role="alert"><strong>Line {mistake.line}, column {mistake.column}:</strong> {mistake.message}</p>
           )}
-          <div className="partline row">
+          <div className="partline row sqlbuttons">
             <ActionButton label="Run" least="developer" look="primary" opensDialog={false} onClick={() => send(false)} />
             <Button variant="default" onClick={() => send(true)}>Explain</Button>
             <Button variant="default" disabled={run === null || !isCancellable(run)} onClick={cancel}>Cancel</Button>
             {hasFunctions && <Bundles value={functions} onChange={setFunctions} />}
-            <span className="dim small">Ctrl+Enter runs. Leaving the page ends a SELECT.</span>
+            <span className="dim small">Ctrl+Enter runs, and Tab completes a name. Esc and then Tab leaves the editor. Leaving the page ends a SELECT.</span>
           </div>
         </Panel>
         {run !== null && mistake === null && !isOnlyExplained(run) && <Results run={run} />}

@@ -1,4 +1,4 @@
-/** Texts of scripts: those that the editor begins with, and places in them. */
+/** The scripts that the editor begins with. */
 
 export const IN_CATALOG = "USE CATALOG millrace;";
 
@@ -30,23 +30,3 @@ export const SAMPLE = `CREATE TEMPORARY TABLE rolls (face INT) WITH (
 );
 
 SELECT face, COUNT(*) AS times FROM rolls GROUP BY face;`;
-
-/** Both count from 1, and the column in characters. */
-export interface Place {
-  line: number;
-  column: number;
-}
-
-/** Splits a line into the text before a column, the word there, and the rest. */
-export function splitAt(line: string, column: number): [string, string, string] {
-  const before = Array.from(line).slice(0, Math.max(0, column - 1)).join("");
-  const word = /^([\p{L}\p{N}_]+|'[^']*'|`[^`]*`|.)/u.exec(line.slice(before.length))?.[0] ?? "";
-  return [before, word, line.slice(before.length + word.length)];
-}
-
-/** Returns the index of a place in the text. */
-export function offsetOf(text: string, { line, column }: Place): number {
-  const lines = text.split("\n", line);
-  const [before] = splitAt(lines.pop() ?? "", column);
-  return [...lines, before].join("\n").length;
-}

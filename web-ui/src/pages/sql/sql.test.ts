@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { barsOf } from "./bars";
 import { completions } from "./completion";
-import { offsetOf, splitAt, streamTable } from "./scripts";
+import { streamTable } from "./scripts";
 import { CHARS_MAX, ResultTable, ROWS_MAX } from "./table";
 
 function folded(changes: string[], shape = {}) {
@@ -45,12 +45,6 @@ test("only a table that appends drops rows to make room", () => {
   expect([appending.isTooLarge, appending.dropped, cells(appending)[0], appending.hasReachedLimit]).toEqual([false, 2, "2", true]);
   expect(folded(many).isTooLarge).toBe(true);
   expect(folded([remove(`"${"x".repeat(CHARS_MAX)}"`)]).isTooLarge).toBe(true);
-});
-
-test("columns count characters", () => {
-  expect(splitAt("'😀', größe FROM", 6)).toEqual(["'😀', ", "größe", " FROM"]);
-  expect(splitAt("SELECT", 7)).toEqual(["SELECT", "", ""]);
-  expect(offsetOf("a\n😀 b\nc", { line: 2, column: 3 })).toBe(5);
 });
 
 test("the name of a stream stays text", () => {

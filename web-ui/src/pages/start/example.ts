@@ -1,5 +1,4 @@
-/** The example of the first steps: a query over one stream that writes to another. */
-import { sendJson } from "../../api/client";
+/** The example query of the first page: it reads one stream, and writes to another. */
 import { streamTable } from "../sql/scripts";
 
 export const EXAMPLE = { job: "first-steps", input: "example-in", output: "example-out", query: "SELECT UPPER(line) FROM posts" } as const;
@@ -11,7 +10,3 @@ SET 'execution.checkpointing.interval' = '1 s';
 ${streamTable("posts", EXAMPLE.input)}
 ${streamTable("shouts", EXAMPLE.output)}
 INSERT INTO shouts ${EXAMPLE.query};`;
-
-export async function runExample(): Promise<void> {
-  await sendJson("POST", "/sql/run", { statement: EXAMPLE_SCRIPT });
-}

@@ -2,9 +2,11 @@
 import { ActionIcon } from "@mantine/core";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
+import { DEPLOYMENT_POLL_MS } from "../../api/deployments";
 import { keys } from "../../api/keys";
 import { deleteBundle } from "../../api/operations";
-import type { BundleFile } from "../../api/types";
+import { usePath } from "../../api/queries";
+import type { BundleFile, DeploymentList } from "../../api/types";
 import { plural } from "../../format/numbers";
 import { formatDateTime } from "../../format/times";
 import { ConfirmDialog } from "../../ui/ConfirmDialog";
@@ -24,6 +26,11 @@ export function BundleList({ bundles, chosen, onChoose }: BundleListProps) {
   const [found, search] = useSearch(bundles, "Bundles", ({ id }) => id);
   const [shown, more] = usePaged(found, "bundles");
   const [doomed, setDoomed] = useState<BundleFile | null>(null);
+
+  // A paused deployment has no job, but resumes from its upload.
+  const deployments = usePath<DeploymentList>("/deployments", { pollMs: DEPLOYMENT_POLL_MS }).data?.deployments ?? [];
+  const namesThatNeed = (bundle: BundleFile | null) => deployments.filter(({ jarId }) => jarId === bundle?.id).map(({ name }) => name);
+
   const remove = async (bundle: BundleFile) => {
     await runOperation(
       { going: `Deleting ${bundle.name}`, done: `${bundle.name} is deleted`, failed: `${bundle.name} was not deleted` },
@@ -41,7 +48,7 @@ export function BundleList({ bundles, chosen, onChoose }: BundleListProps) {
             <button type="button" className="bundle" aria-pressed={bundle.id === chosen} onClick={() => onChoose(bundle.id)}>
               <strong className="wrap-anywhere">{bundle.name}</strong>
               <span className="dim small">{[bundle.entry[0]?.description ?? bundle.entry[0]?.name, formatDateTime(bundle.uploaded)].filter(Boolean).join(" · ")}</span>
-              {bundle.jobs !== undefined && <span className="small">Used by {plural(bundle.jobs.length, "job")}</span>}
+              <Users deployments={namesThatNeed(bundle)} jobs={bundle.jobs?.length ?? 0} />
             </button>
             <ActionIcon variant="subtle" color="gray" aria-label={`Delete ${bundle.name}, uploaded ${formatDateTime(bundle.uploaded)}`} onClick={() => setDoomed(bundle)}><Icon name="close" size={14} /></ActionIcon>
           </li>
@@ -51,7 +58,15 @@ export function BundleList({ bundles, chosen, onChoose }: BundleListProps) {
       <ConfirmDialog opened={doomed !== null} onClose={() => setDoomed(null)} title="Delete the bundle?" confirm="Delete the bundle" danger
         onConfirm={() => doomed !== null && void remove(doomed)}>
         <p><strong>{doomed?.name}</strong> can then no longer be run. Its running jobs continue, and can still restart after a failure.</p>
+        {namesThatNeed(doomed).length > 0 && <p>The cluster keeps its code for as long as a deployment needs it: {namesThatNeed(doomed).join(", ")}.</p>}
       </ConfirmDialog>
     </>
   );
+}
+
+function Users({ deployments, jobs }: { deployments: readonly string[]; jobs: number }) {
+  if (deployments.length > 0) {
+    return <span className="small wrap-anywhere">Needed by the {deployments.length === 1 ? "deployment" : "deployments"} {deployments.join(", ")}</span>;
+  }
+  return jobs === 0 ? null : <span className="small">Used by {plural(jobs, "job")}</span>;
 }

@@ -5,14 +5,17 @@ import type { JobDetails, UpgradeRequest } from "../../../api/types";
 import { href, navigate } from "../../../router";
 import { ActionButton } from "../../../ui/ActionButton";
 import { ConfirmDialog } from "../../../ui/ConfirmDialog";
-import { runOperation, showWarnings } from "../../../ui/operation";
+import { runOperation } from "../../../ui/operation";
 import { follow } from "./RestartDialog";
 import { EMPTY, requestOf, UpgradeFields } from "./UpgradeFields";
 
-export async function repair(job: JobDetails, request: UpgradeRequest): Promise<void> {
+/** Returns a note about what could not be checked, if there is any. */
+export async function repair(job: JobDetails, request: UpgradeRequest): Promise<string> {
   const outcome = await upgradeJob(job.jid, { ...request, fromCheckpoint: true });
-  showWarnings(`The repair of ${job.name} is unverified`, outcome.unverified ?? []);
   follow(job.jid, outcome);
+
+  const unverified = outcome.unverified ?? [];
+  return unverified.length === 0 ? "" : `Not checked beforehand: ${unverified.join("; ")}.`;
 }
 
 export function RepairButton({ job }: { job: JobDetails }): ReactElement {
@@ -25,7 +28,7 @@ export function RepairButton({ job }: { job: JobDetails }): ReactElement {
   }
 
   const words = { going: `Repairing ${job.name}`, done: `${job.name} is repaired`, failed: `${job.name} was not repaired` };
-  const confirm = () => void runOperation(words, async () => await repair(job, await requestOf(form)));
+  const confirm = () => void runOperation(words, async () => await repair(job, await requestOf(form)), (note) => note);
   return (
     <>
       <ActionButton label="Repair" least="developer" onClick={() => setOpened(true)} />

@@ -1,5 +1,5 @@
 /** The new code, arguments and variables of a job that is upgraded or repaired. */
-import { Checkbox, FileInput, Select, TextInput } from "@mantine/core";
+import { Checkbox, FileInput, Select, Textarea } from "@mantine/core";
 import { uploadBundle } from "../../../api/operations";
 import { useBundles, usePath } from "../../../api/queries";
 import type { JobConfig, UpgradeRequest } from "../../../api/types";
@@ -53,7 +53,7 @@ export function UpgradeFields({ job, asked, form, onChange }: FieldsProps) {
         clearable clearButtonProps={{ "aria-label": "Clear the bundle" }} comboboxProps={{ withinPortal: true }} />
       <FileInput size="xs" label="Or upload a file" description="Choose it together with any files that it reads" placeholder="a .py, .js, .ts, .mrb, .zip or .wasm file" multiple value={form.files} onChange={(files) => onChange({ files })}
         clearable clearButtonProps={{ "aria-label": "Clear the file" }} />
-      <TextInput label="Arguments" description="If empty: the job's current arguments" placeholder={present === "" ? "none" : present} value={form.args}
+      <Textarea label="Arguments" autosize maxRows={10} description="If empty: the job's current arguments" placeholder={present === "" ? "none" : present} value={form.args}
         onChange={(event) => onChange({ args: event.currentTarget.value })} />
       {config.data !== undefined && <VariableFields variables={form.variables ?? Object.entries(config.data.env ?? {})} onChange={(variables) => onChange({ variables })} />}
       <Checkbox label="Skip the state of operators that the new code does not have" checked={form.skipState}
