@@ -123,7 +123,7 @@ check SINCE="HEAD~":
 verify: compile _lints
 
 [parallel]
-_lints: _lint-rust _lint-wasm _lint-cross _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _lint-workflows _lint-tiers _dependencies
+_lints: _lint-rust _lint-wasm _lint-cross _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _lint-reference _lint-workflows _lint-tiers _dependencies
 
 # Run the exhaustive and long suites, or the named ones. `just acceptance --help` lists them.
 acceptance *SUITES:
@@ -242,9 +242,9 @@ _lint-javascript:
 
 # One run of mypy cannot have two modules of the same name.
 _lint-python:
-    scripts/python -m ruff check -q . scripts/{check,docs,tiers} && scripts/python -m ruff format -q --check . scripts/{check,docs,tiers}
+    scripts/python -m ruff check -q . scripts/{check,docs,reference,tiers} && scripts/python -m ruff format -q --check . scripts/{check,docs,reference,tiers}
     cd sdk/python && ../../scripts/python -m mypy
-    scripts/python -m mypy --strict --scripts-are-modules scripts/{check,docs,tiers} tests/bench/languages/{measure,skipping}.py tests/platforms
+    scripts/python -m mypy --strict --scripts-are-modules scripts/{check,docs,reference,tiers} tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude /jobs/ tests/ordinary-jobs
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
@@ -260,6 +260,9 @@ _lint-java:
 
 _lint-chart:
     scripts/manifests --check
+
+_lint-reference:
+    scripts/reference --check
 
 _lint-workflows:
     PATH=$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/millrace/actionlint/bin actionlint
