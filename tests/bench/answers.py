@@ -81,12 +81,13 @@ def payment(user: int = 0) -> dict[str, object]:
 @contextlib.contextmanager
 def deployment(binary: Path, flags: list[str], options: list[str]) -> Iterator[str]:
     """Starts a cluster with the README's job, and yields its address."""
-    section = (ROOT / "README.md").read_text().partition("## Deploy with curl")[2]
+    readme = (ROOT / "README.md").read_text()
     with cluster(binary, *flags) as (address, _), tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "app.py")
-        source.write_text(re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0])
+        source.write_text(re.findall(r"```python\n(.*?)```", readme, re.DOTALL)[0])
         run(binary, "runtimes", "install", "python", "-m", address)
-        fields = [f"code=@{source}", "env=CURRENCY=EUR", *(f"option={option}" for option in options)]
+        args = "--from stream:payments --key user --to stream:balances"
+        fields = [f"code=@{source}", f"args={args}", *(f"option={option}" for option in options)]
         run("curl", "-sS", "--fail-with-body", f"{address}/deployments/balances", *(f"-F{field}" for field in fields))
         yield address
 

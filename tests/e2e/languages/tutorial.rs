@@ -174,7 +174,10 @@ async fn the_hosting_guide_works() -> Result<()> {
 async fn the_readme_works_from_top_to_bottom() -> Result<()> {
     let root = repository::root();
     let readme = std::fs::read_to_string(root.join("README.md"))?;
-    let (_, examples) = readme.split_once("## Start a cluster").context("the first example")?;
+    let (introduction, _) = readme.split_once("## Get started").context("the first example")?;
+    let (_, rest) = readme.split_once("## Start a cluster").context("the cluster")?;
+    let (cluster, others) = rest.split_once("\n## ").context("the other examples")?;
+    let examples = [cluster, introduction, others].concat();
 
     let mut script = PRELUDE.to_owned();
     writeln!(script, "export MILLRACE_INSTALL_DIR=$PWD/bin PATH=$PWD/bin:$PATH")?;
