@@ -2,6 +2,7 @@
 //
 // Copies a topic, with each record's user as its new key. The value `null` is a tombstone.
 //
+//     millrace tenant allow default kafka=kafka:9092
 //     millrace deploy rekeyed rekeyed.js -- --brokers kafka:9092
 
 import { application, kafka } from "millrace";

@@ -3,6 +3,7 @@
 Copies a topic, with each record's user as its new key. The value `None` is a tombstone. The JSON value `null` is also read
 as `None`, so it becomes a tombstone if you write it back.
 
+    millrace tenant allow default kafka=kafka:9092
     millrace deploy rekeyed rekeyed.py -- --brokers kafka:9092
 """
 

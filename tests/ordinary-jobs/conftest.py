@@ -18,4 +18,7 @@ def api_url() -> Iterator[str]:
 def customer(tmp_path_factory: pytest.TempPathFactory, api_url: str) -> Iterator[hosted.User]:
     """A customer of a cluster with the default runtimes."""
     with hosted.cluster(tmp_path_factory.mktemp("cluster"), os.environ) as admin:
-        yield hosted.add_customer(admin, api_url)
+        user = hosted.add_customer(admin, api_url)
+        # A test of code needs a grant for the brokers that it names, although it does not connect to them.
+        admin.command("tenant", "allow", "acme", f"kafka={api_url.removeprefix('http://')}")
+        yield user

@@ -23,7 +23,7 @@ CASES = {
     ),
     "silent": (['input={"sensor": "a"}'], {"silent": "a"}),
     "rekeyed": (
-        ["args=--brokers 127.0.0.1:9092", 'input={"key": "1", "value": {"user": "ada"}}'],
+        ["args=--brokers BROKERS", 'input={"key": "1", "value": {"user": "ada"}}'],
         {"key": "ada", "value": {"user": "ada"}},
     ),
 }
@@ -31,8 +31,9 @@ CASES = {
 
 @pytest.mark.parametrize("suffix", ["py", "js"])
 @pytest.mark.parametrize("name", CASES)
-def test_an_example_emits_its_record(customer: hosted.User, name: str, suffix: str) -> None:
+def test_an_example_emits_its_record(customer: hosted.User, api_url: str, name: str, suffix: str) -> None:
     fields, expected = CASES[name]
+    fields = [field.replace("BROKERS", api_url.removeprefix("http://")) for field in fields]
     code = ROOT / f"guest-examples/single-files/{name}.{suffix}"
 
     result = json.loads(customer.require("/deployments/example/test", form=[f"code=@{code}", *fields]))
