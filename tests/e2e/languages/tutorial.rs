@@ -124,6 +124,15 @@ async fn the_guide_to_slow_calls_tests_its_job_with_prepared_answers() -> Result
 }
 
 #[tokio::test]
+async fn the_guide_to_keyed_state_works() -> Result<()> {
+    let (script, promised) = script("write/state.md", "Python")?;
+    assert_eq!(promised.len(), 1);
+
+    let script = format!("millrace runtimes build python\nmillrace standalone &\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "keyed-state").await
+}
+
+#[tokio::test]
 async fn the_guide_to_answers_works() -> Result<()> {
     let (script, promised) = script("connect/answers.md", "Python")?;
     assert_eq!(promised.len(), 3);
