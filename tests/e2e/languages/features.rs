@@ -1,5 +1,4 @@
-//! Checks the table of features in `docs/write/languages.md`, and runs the features that need a real broker or an
-//! upgrade.
+//! Checks the table of features in `sdk/README.md`, and runs the features that need a real broker or an upgrade.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -19,7 +18,7 @@ const TESTS: [&str; 6] =
 
 #[test]
 fn the_tests_of_each_language_use_what_the_table_of_features_names() -> Result<()> {
-    let page = std::fs::read_to_string(repository::root().join("docs/write/languages.md"))?;
+    let page = std::fs::read_to_string(repository::root().join("sdk/README.md"))?;
     let table = page.split_once("| feature | Rust | Python | JavaScript | Go | Java | C |\n").context("the table")?.1;
     let mut unused = Vec::new();
     for row in table.lines().take_while(|line| !line.is_empty()) {

@@ -61,7 +61,7 @@ pub enum LogSource {
 #[async_trait]
 pub trait OperatorHost: Any + Send {
     /// Returns the job's options for a guest with a builder, as `millrace.NAME=VALUE`. `open` gets them after the
-    /// run's arguments (`sdk/README.md`).
+    /// run's arguments (`sdk/CONTRACT.md`).
     fn guest_options(&self) -> Vec<String> {
         Vec::new()
     }

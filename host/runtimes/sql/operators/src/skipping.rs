@@ -11,7 +11,7 @@ use millrace::raw::RawContext;
 use millrace::{Error, Result};
 use sql_scalar::Value;
 
-/// Positions with a special meaning in a report of a rejected row (`sdk/README.md`).
+/// Positions with a special meaning in a report of a rejected row (`sdk/CONTRACT.md`).
 const PART_OF_CALL: u32 = u32::MAX;
 const REQUIRED_RECORD: u32 = u32::MAX - 1;
 

@@ -4,7 +4,8 @@ use sql_planner::{File, Options, plan};
 
 use crate::scripts::rows;
 
-const DIFFERENCES: &str = include_str!("../../../../../../docs/sql/differences.md");
+const DIFFERENCES: &str =
+    concat!(include_str!("../../../../../../docs/sql/differences.md"), "\n", include_str!("../../../README.md"));
 const TABLES: &str = "
     CREATE TABLE t (k INT, s STRING, ts TIMESTAMP(3), pt AS PROCTIME(), WATERMARK FOR ts AS ts) WITH ('connector' = 'stream', 'stream' = 's');
     CREATE VIEW counts AS SELECT k, COUNT(*) AS n, PROCTIME() AS pt FROM t GROUP BY k;";
