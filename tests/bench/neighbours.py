@@ -40,7 +40,7 @@ ADMIN_TOKEN = "mrt_" + "0" * 32
 
 
 def hosting_quotas() -> str:
-    return str(re.findall(r"^QUOTAS=(\S+)", (ROOT / "docs/operate/hosting.md").read_text(), re.MULTILINE)[0])
+    return str(re.findall(r"_DEFAULT_QUOTAS=(\S+)", (ROOT / "docs/operate/hosting.md").read_text())[0])
 
 
 def resident_bytes(pid: int) -> int:
