@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { launch } from "./support/browser.js";
+import { launch, screenshot, WANTS_PICTURES } from "./support/browser.js";
 import { COPY_PROGRAM } from "./support/bundle.js";
 import { Cluster, until } from "./support/cluster.js";
 import { addTenant, editorOf, MARKUP, outputRecord, rewrite, textOf, withPage } from "./support/customer.js";
-import { closeMessages, confirm, follow, inspect, picture, press, row, signIn } from "./support/user.js";
+import { closeMessages, confirm, follow, go, inspect, picture, press, row, signIn } from "./support/user.js";
 
 const WIRING = ["--from", "stream:in", "--to", "stream:out"];
 
@@ -54,6 +55,17 @@ async function sendEvent(page, event) {
   await press(page, "Send");
 }
 
+/** Gives the charts of the manual's picture something to show. */
+async function sendOrdersForAMinute(tenant, stream) {
+  const items = ["tea", "flour", "oats", "rye", "honey", "barley", "salt"];
+  for (let second = 0; second < 60; second += 1) {
+    const length = Math.round(20 + second / 3 + 8 * Math.sin(second / 5));
+    const orders = Array.from({ length }, (_, at) => `{"item": "${items[at % items.length]}", "amount": ${(at + second) % 5 + 1}}`);
+    await cluster.as(tenant).answer(`/streams/${stream}`, { method: "POST", body: orders.join("\n") });
+    await sleep(1_000);
+  }
+}
+
 test("three clicks lead from an empty account to the first answer", async () => {
   const token = await addTenant(cluster, "acme");
   await withPage(browser, cluster.url, token, async (page) => {
@@ -76,6 +88,9 @@ test("three clicks lead from an empty account to the first answer", async () => 
     await page.getByTestId("condition").getByText("Healthy").waitFor();
     await closeMessages(page);
     await inspect(page, "deployment");
+
+    if (WANTS_PICTURES) await sendOrdersForAMinute("acme", "totals-in");
+    await picture(page, "deployment", ".traffic");
   });
 });
 
@@ -111,6 +126,12 @@ test("a crashing job is repaired on its failing record, and then looks healthy",
 
     await page.goto(`${cluster.url}#/job/${failingJob}`);
     await page.locator('[data-testid="job-state"][data-state="ENDED"]').waitFor();
+    await screenshot(page, "job-repaired");
+
+    await go(page, "Overview");
+    await page.getByTestId("jobs-completed").getByText("ENDED", { exact: true }).waitFor();
+    await page.getByTestId("failures").getByText("No failures").waitFor();
+    await page.getByTestId("stat-failed").getByText("0", { exact: true }).waitFor();
   });
 });
 

@@ -17,6 +17,9 @@ export const PAGE = process.env.MILLRACE_PAGE;
 /** Widths of the tested windows, each with its height: a desktop's and a phone's. */
 export const WIDTHS = { 1440: 900, 390: 844 };
 
+/** Pictures are for people and cost much time, so only failures get one unless this is set. */
+export const WANTS_PICTURES = process.env.MILLRACE_SCREENSHOTS !== undefined;
+
 export const SCREENSHOTS = join(repository, "target/screenshots");
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
@@ -95,11 +98,10 @@ export async function drop(page, target, bytes, name) {
 
 /**
  * Takes a screenshot of the whole page, in a window as high as the page: otherwise parts fixed to the window's edges
- * would cover it. With an open dialog the window keeps its height. Pictures are for people and cost much time, so only
- * failures get one unless MILLRACE_SCREENSHOTS is set.
+ * would cover it. With an open dialog the window keeps its height.
  */
 export async function screenshot(page, name) {
-  if (process.env.MILLRACE_SCREENSHOTS === undefined && !name.startsWith("failed-")) return;
+  if (!WANTS_PICTURES && !name.startsWith("failed-")) return;
   mkdirSync(SCREENSHOTS, { recursive: true });
   const { width, height } = page.viewportSize();
   const whole = await page.evaluate(() => {

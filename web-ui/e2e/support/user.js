@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { accessibility, overflow, screenshot, SCREENSHOTS, settled, WIDTHS } from "./browser.js";
+import { accessibility, overflow, screenshot, SCREENSHOTS, settled, WANTS_PICTURES, WIDTHS } from "./browser.js";
 
 export async function signIn(page, token) {
   await page.getByLabel("Token", { exact: true }).fill(token);
@@ -86,14 +86,17 @@ export async function inspect(page, name) {
   }
 }
 
-/** Takes a picture for the manual: the page down to the end of its content. */
-export async function picture(page, name) {
+/** Takes a picture for the manual: the page down to the end of the parts that the selector finds. */
+export async function picture(page, name, selector = "main > *") {
   await closeMessages(page);
+  if (!WANTS_PICTURES) return;
+
   await page.mouse.move(0, 0);
-  const bottom = await page.evaluate(() => {
+  const bottom = await page.locator(selector).evaluateAll((parts) => {
     document.activeElement.blur();
-    return Math.max(...[...document.querySelector("main").children].map((part) => part.getBoundingClientRect().bottom));
+    window.scrollTo(0, 0);
+    return Math.max(...parts.map((part) => part.getBoundingClientRect().bottom));
   });
   mkdirSync(join(SCREENSHOTS, "docs"), { recursive: true });
-  await page.screenshot({ path: join(SCREENSHOTS, "docs", `${name}.png`), clip: { x: 0, y: 0, width: 1440, height: Math.ceil(bottom) + 20 } });
+  await page.screenshot({ path: join(SCREENSHOTS, "docs", `${name}.png`), clip: { x: 0, y: 0, width: 1440, height: Math.ceil(bottom) + 12 } });
 }

@@ -7,6 +7,7 @@ test("an error leads to the innermost line of the user's file", () => {
   expect(placeIn(python, "app.py")).toEqual({ line: 3 });
   expect(placeIn("TypeError\n    at add (app.ts:8:42)\nThe step was added\n    at <anonymous> (app.ts:16:14)", "app.ts")).toEqual({ line: 8 });
   expect(placeIn("`build`: a+b.sql:9:18: there is no column", "a+b.sql")).toEqual({ line: 9 });
+  expect(placeIn('File \x1b[35m"app.py"\x1b[0m, line \x1b[35m7\x1b[0m', "app.py")).toEqual({ line: 7 });
   expect(placeIn("lua: /count.lua:2: attempt to call a nil value", "count.lua")).toEqual({ line: 2 });
 });
 

@@ -1,4 +1,5 @@
 /** Finds the place in a file that an error names. */
+import { withoutTerminalCodes } from "../format/terminal";
 
 /** Both count from 1, and the column in characters. */
 export interface Place {
@@ -8,11 +9,12 @@ export interface Place {
 
 /** Returns the innermost line of this file in an error or its traceback. */
 export function placeIn(error: string, path: string): Place | null {
+  const text = withoutTerminalCodes(error);
   const name = path.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 
   // Python lists the innermost frame last, and other languages first.
-  const pythonFrame = [...error.matchAll(new RegExp(`File "/?${name}", line (\\d+)`, "g"))].at(-1);
-  const frame = pythonFrame ?? new RegExp(`(?:^|[\\s(])/?${name}:(\\d+)`).exec(error);
+  const pythonFrame = [...text.matchAll(new RegExp(`File "/?${name}", line (\\d+)`, "g"))].at(-1);
+  const frame = pythonFrame ?? new RegExp(`(?:^|[\\s(])/?${name}:(\\d+)`).exec(text);
   return frame === null ? null : { line: Number(frame[1]) };
 }
 

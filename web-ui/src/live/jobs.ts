@@ -43,11 +43,11 @@ export interface JobSort {
  */
 export function selectJobs(jobs: readonly ListedJob[], text: string, sort: JobSort, now: number): ListedJob[] {
   const wanted = text.trim().toLowerCase();
-  const found = wanted === "" ? [...jobs] : jobs.filter((job) => `${job.name} ${job.jid} ${job.state}`.toLowerCase().includes(wanted));
+  const found = wanted === "" ? [...jobs] : jobs.filter((job) => `${job.name} ${job.jid} ${shownState(job)}`.toLowerCase().includes(wanted));
   const value = (job: ListedJob): string | number => {
     switch (sort.key) {
       case "name": return job.name.toLowerCase();
-      case "state": return job.state;
+      case "state": return shownState(job);
       case "rate": return job["records-per-second"] ?? -1;
       case "tasks": return job.tasks.total ?? 0;
       case "start-time": return job["start-time"];

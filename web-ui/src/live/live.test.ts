@@ -37,6 +37,12 @@ describe("the list of jobs", () => {
     expect(selectJobs(jobs, "", { key: "duration", descending: true }, 100).map((found) => found.jid)).toEqual(["a", "c", "b"]);
   });
 
+  it("does not count a job that a repair has ended as failed", () => {
+    const jobs = [job("a", 1, { state: "FAILED" }), job("b", 2, { state: "FAILED", "ended-on-request": true })];
+    const matching = (text: string) => selectJobs(jobs, text, { key: "state", descending: false }, 0).map((found) => found.jid);
+    expect([matching("failed"), matching("ended"), matching("")]).toEqual([["a"], ["b"], ["b", "a"]]);
+  });
+
   it("says what jobs read together, as far as they are known", () => {
     const rate = (value: number | null) => job("a", 1, { "records-per-second": value });
     expect(rateOf([])).toBe(0);

@@ -1,8 +1,9 @@
 /** Shows why a request or a test has failed. A traceback keeps its lines and their indentation. */
 import type { ReactElement } from "react";
+import { withoutTerminalCodes } from "../format/terminal";
 
 export function ErrorBanner({ text }: { text: string }): ReactElement {
-  const [cause, ...lines] = text.split("\n");
+  const [cause, ...lines] = withoutTerminalCodes(text).split("\n");
   return (
     <div className="banner tone-bad wrap-anywhere" role="alert">
       <p>{cause}</p>

@@ -24,9 +24,9 @@ const COLUMNS: TableColumn<DeploymentRow>[] = [
   { label: "Name", cell: (row) => <Link to={["deployment", row.deployment.name]} query={{ tenant: row.tenant, owner: row.deployment.owner }}>{labelOf(row)}</Link> },
   { label: "Status", cell: ({ deployment }) => <Status status={deployment.status} resting={deployment.resting} /> },
   { label: "Version", cell: ({ deployment }) => deployment.version ?? "–" },
-  { label: "Problem", cell: ({ deployment }) => <span className="clamp prose">{problemOf(deployment) || <span className="dim">none</span>}</span> },
+  { label: "Problem", cell: ({ deployment }) => <span className="clamp prose">{problemOf(deployment) || <span className="noproblem">none</span>}</span> },
 ];
 
 export function DeploymentRows({ label, rows, empty }: { label: string; rows: readonly DeploymentRow[]; empty?: ReactNode }): ReactElement {
-  return <Table label={label} columns={COLUMNS} rows={rows} rowKey={labelOf} empty={empty} />;
+  return <div className="deploymentrows"><Table label={label} columns={COLUMNS} rows={rows} rowKey={labelOf} empty={empty} /></div>;
 }

@@ -2,7 +2,7 @@
 import type { ReactElement } from "react";
 import type { ClusterOverview, ListedJob, QuotaUse } from "../../api/types";
 import { formatCount, formatRate } from "../../format/numbers";
-import { rateOf } from "../../live/jobs";
+import { rateOf, shownState } from "../../live/jobs";
 import { Stat } from "../../ui/parts";
 
 function Slots({ label, used, total }: { label: string; used: number; total: number }): ReactElement {
@@ -29,11 +29,9 @@ export function OwnSlots({ quota }: { quota: QuotaUse | undefined }): ReactEleme
 }
 
 export function JobFigures({ jobs, running }: { jobs: readonly ListedJob[]; running: readonly ListedJob[] }): ReactElement {
-  const countOf = (state: ListedJob["state"]) => jobs.filter((job) => job.state === state).length;
+  const countOf = (state: ReturnType<typeof shownState>) => jobs.filter((job) => shownState(job) === state).length;
   const restarting = countOf("RESTARTING") + countOf("FAILING");
-  // A repair ends the broken job as failed, since it can take no savepoint.
-  const replaced = jobs.filter((job) => job.state === "FAILED" && job["ended-on-request"]).length;
-  const failed = countOf("FAILED") - replaced;
+  const failed = countOf("FAILED");
 
   const rate = rateOf(running);
   // A `null` rate is not known yet. An absent rate will not arrive: the list was polled, or the server reports no
@@ -44,7 +42,7 @@ export function JobFigures({ jobs, running }: { jobs: readonly ListedJob[]; runn
       <Stat label="Records in" testid="stat-records" busy={isAwaited} note="from sources, all running jobs">{formatRate(rate)}</Stat>
       <Stat label="Running jobs" testid="stat-running" note={restarting > 0 ? `${restarting} restarting` : "none restarting"}>{formatCount(running.length)}</Stat>
       <Stat label="Finished" testid="stat-finished">{formatCount(countOf("FINISHED"))}</Stat>
-      <Stat label="Canceled" testid="stat-cancelled">{formatCount(countOf("CANCELED") + replaced)}</Stat>
+      <Stat label="Canceled" testid="stat-cancelled">{formatCount(countOf("CANCELED") + countOf("ENDED"))}</Stat>
       <Stat label="Failed" testid="stat-failed">
         <span style={failed > 0 ? { color: "var(--m-bad)" } : undefined}>{formatCount(failed)}</span>
       </Stat>

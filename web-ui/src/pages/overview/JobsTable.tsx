@@ -5,7 +5,7 @@ import { useMemo, useState } from "react";
 import type { ListedJob } from "../../api/types";
 import { formatCount, formatRate, plural } from "../../format/numbers";
 import { elapsed, formatDateTime, formatDuration } from "../../format/times";
-import { type JobSort, type JobSortKey, selectJobs } from "../../live/jobs";
+import { type JobSort, type JobSortKey, selectJobs, shownState } from "../../live/jobs";
 import { Link } from "../../router";
 import { Panel, StateBadge } from "../../ui/parts";
 import { Notice } from "../../ui/states";
@@ -58,7 +58,7 @@ export function JobsTable({ title, jobs, empty, running = false, testid }: JobsT
 function columnsOf(now: number, running: boolean): Column<ListedJob>[] {
   const columns: Column<ListedJob>[] = [
     { key: "name", label: "Name", sortable: true, cell: (job) => <Link to={["job", job.jid]} className="ellipsis" title={`${job.name} · ${job.jid}`}>{job.name}</Link> },
-    { key: "state", label: "State", sortable: true, cell: (job) => <StateBadge state={job.state} /> },
+    { key: "state", label: "State", sortable: true, cell: (job) => <StateBadge state={shownState(job)} /> },
     { key: "start-time", label: "Started", sortable: true, cell: (job) => <span className="nowrap">{formatDateTime(job["start-time"])}</span> },
     { key: "duration", label: "Duration", sortable: true, numeric: true, cell: (job) => formatDuration(elapsed(job["start-time"], job["end-time"], now)) },
   ];

@@ -2,6 +2,7 @@
 import { useQueries } from "@tanstack/react-query";
 import { getJson } from "../../api/client";
 import type { JobExceptions, ListedJob } from "../../api/types";
+import { shownState } from "../../live/jobs";
 import type { ListedFailure } from "../../ui/FailureList";
 
 /** Maximum number of jobs whose exceptions are loaded. */
@@ -11,9 +12,9 @@ const JOBS_MAX = 12;
 export const FAILURES_MAX = 8;
 
 /** Returns jobs that may have failed recently: failed and restarting ones, then running ones, latest change first. */
-export function suspects(jobs: readonly ListedJob[]): ListedJob[] {
+function suspects(jobs: readonly ListedJob[]): ListedJob[] {
   const newest = (found: ListedJob[]) => found.sort((a, b) => b["last-modification"] - a["last-modification"]).slice(0, JOBS_MAX / 2);
-  const failed = newest(jobs.filter((job) => job.state === "FAILED" || job.state === "FAILING" || job.state === "RESTARTING"));
+  const failed = newest(jobs.filter((job) => ["FAILED", "FAILING", "RESTARTING"].includes(shownState(job))));
   return [...failed, ...newest(jobs.filter((job) => job.state === "RUNNING"))];
 }
 

@@ -84,7 +84,7 @@ export function BundleForm({ bundle, savepoint }: { bundle: BundleFile; savepoin
           void run();
         }}>
           {isProgram && <WiringFields wiring={form.wiring} onChange={(wiring) => change({ wiring })} />}
-          <TextInput className="wide" label="Arguments" {...(isProgram ? PROGRAM_ARGS_HELP : BUNDLE_ARGS_HELP)} value={form.args} onChange={(event) => change({ args: event.currentTarget.value })} />
+          <Textarea className="wide" label="Arguments" autosize maxRows={10} spellCheck={false} {...(isProgram ? PROGRAM_ARGS_HELP : BUNDLE_ARGS_HELP)} value={form.args} onChange={(event) => change({ args: event.currentTarget.value })} />
           <VariableFields variables={form.variables} onChange={(variables) => change({ variables })} />
           {!isProgram && <Select label="Entry" description="The component with the builder" data={entries} value={form.entry} placeholder={entries[0] ?? "the bundle's own"} onChange={(entry) => change({ entry })} clearable clearButtonProps={{ "aria-label": "The bundle's own" }} />}
           <NumberInput label="Parallelism" description="For operators that do not set their own" placeholder="the cluster's default" min={1} allowDecimal={false} value={form.parallelism ?? ""}

@@ -5,7 +5,7 @@ import { usePath } from "../../api/queries";
 import type { ClusterJobs, TenantJob } from "../../api/types";
 import { formatCount, plural } from "../../format/numbers";
 import { formatDateTime, formatDuration } from "../../format/times";
-import { isTerminal } from "../../live/jobs";
+import { isTerminal, shownState } from "../../live/jobs";
 import { Link } from "../../router";
 import { Panel, StateBadge } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
@@ -14,7 +14,7 @@ import { Table, type TableColumn } from "../../ui/Table";
 const COLUMNS: TableColumn<TenantJob>[] = [
   { label: "Name", cell: ({ tenant, job }) => <Link to={["job", job.jid]} query={{ tenant }}>{job.name}</Link> },
   { label: "Tenant", cell: ({ tenant }) => <Link to={["overview"]} query={{ tenant }}>{tenant}</Link> },
-  { label: "State", cell: ({ job }) => <StateBadge state={job.state} /> },
+  { label: "State", cell: ({ job }) => <StateBadge state={shownState(job)} /> },
   { label: "Tasks", numeric: true, cell: ({ job }) => formatCount(job.tasks.total) },
   { label: "Started", numeric: true, cell: ({ job }) => formatDateTime(job["start-time"]) },
   { label: "Duration", numeric: true, cell: ({ job }) => formatDuration(job.duration) },
@@ -26,7 +26,7 @@ export function AllJobs() {
   const [withEnded, setWithEnded] = useState(true);
   const wanted = filter.trim().toLowerCase();
   const rows = (found.data?.jobs ?? []).filter(({ tenant, job }) =>
-    (withEnded || !isTerminal(job.state)) && `${tenant} ${job.name} ${job.jid} ${job.state}`.toLowerCase().includes(wanted));
+    (withEnded || !isTerminal(job.state)) && `${tenant} ${job.name} ${job.jid} ${shownState(job)}`.toLowerCase().includes(wanted));
   const aside = (
     <>
       <span className="dim small">{plural(rows.length, "job")}</span>

@@ -2,6 +2,7 @@
 import type { ReactElement } from "react";
 import type { TestResult } from "../../../api/types";
 import { plural } from "../../../format/numbers";
+import { withoutTerminalCodes } from "../../../format/terminal";
 import { ErrorBanner } from "../../../ui/ErrorBanner";
 
 export function TestOutcome({ result }: { result: TestResult }): ReactElement {
@@ -15,7 +16,7 @@ export function TestOutcome({ result }: { result: TestResult }): ReactElement {
       {output.filter(({ count }) => count > 0).map(({ sink, records }, index) => (
         <Lines key={index} title={output.length === 1 ? "Output" : `Output to ${sink}`} lines={records} />
       ))}
-      {log.length > 0 && <Lines title="Log" lines={log} />}
+      {log.length > 0 && <Lines title="Log" lines={log.map(withoutTerminalCodes)} />}
       {notes.length > 0 && <ul className="notes dim small">{notes.map((note) => <li key={note}>{note}</li>)}</ul>}
     </section>
   );

@@ -2,14 +2,16 @@
 import { application, type KeyedContext, streams } from "millrace";
 
 type Heartbeat = { device: string };
+type Alert = { device: string; alert: string };
+type Device = KeyedContext<string, Alert, number>;
 
-function onHeartbeat(_heartbeat: Heartbeat, context: KeyedContext) {
+function onHeartbeat(_heartbeat: Heartbeat, context: Device) {
   // Each heartbeat replaces the device's timer with a later one.
   if (context.state != null) context.deleteTimer(context.state, "processing");
   context.state = context.setTimerAfter("5 s");
 }
 
-function onSilence(context: KeyedContext) {
+function onSilence(context: Device) {
   context.state = undefined;
   context.emit({ device: context.key, alert: "silent" });
 }
