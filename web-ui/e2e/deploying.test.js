@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { launch, screenshot, WANTS_PICTURES } from "./support/browser.js";
+import { launch, WANTS_PICTURES } from "./support/browser.js";
 import { COPY_PROGRAM } from "./support/bundle.js";
 import { Cluster, until } from "./support/cluster.js";
 import { addTenant, editorOf, MARKUP, outputRecord, rewrite, textOf, withPage } from "./support/customer.js";
@@ -71,7 +71,7 @@ test("three clicks lead from an empty account to the first answer", async () => 
   await withPage(browser, cluster.url, token, async (page) => {
     await page.getByTestId("first-steps").waitFor();
     await inspect(page, "first-steps");
-    await picture(page, "first-steps");
+    await picture(page, "first-steps", ".stats");
     const loaded = await page.evaluate(() => performance.getEntriesByType("resource").map(({ name }) => name));
     assert.deepEqual(loaded.filter((url) => url.includes("CodeEditor")), []);
 
@@ -89,6 +89,7 @@ test("three clicks lead from an empty account to the first answer", async () => 
     await closeMessages(page);
     await inspect(page, "deployment");
 
+    await page.getByLabel("Event", { exact: true }).fill('{"item": "tea", "amount": 2}');
     if (WANTS_PICTURES) await sendOrdersForAMinute("acme", "totals-in");
     await picture(page, "deployment", ".traffic");
   });
@@ -126,7 +127,6 @@ test("a crashing job is repaired on its failing record, and then looks healthy",
 
     await page.goto(`${cluster.url}#/job/${failingJob}`);
     await page.locator('[data-testid="job-state"][data-state="ENDED"]').waitFor();
-    await screenshot(page, "job-repaired");
 
     await go(page, "Overview");
     await page.getByTestId("jobs-completed").getByText("ENDED", { exact: true }).waitFor();

@@ -1,7 +1,7 @@
 /** What a named job's page leads with: whether it is healthy, and otherwise what is wrong and what to do. */
 import type { ReactElement } from "react";
 import { deploy } from "../../api/deployments";
-import type { DeploymentInfo, DeploymentStatus } from "../../api/types";
+import type { DeploymentInfo, DeploymentStatus, JobDetails } from "../../api/types";
 import { ActionButton } from "../../ui/ActionButton";
 import { FailureText } from "../../ui/FailureText";
 import { Remedies } from "../../ui/Remedies";
@@ -24,10 +24,9 @@ const CONDITIONS: Record<DeploymentStatus, [tone: string, title: string, text: s
 export function Condition(props: ActionProps): ReactElement {
   const { deployment, onOpen } = props;
   const { owner, status, failure, error, warnings = [], warningCodes = [] } = deployment;
-  const jobWaitsFor = useJobOf(deployment).data?.["waiting-for"];
-  const waitingFor = deployment.waitingFor ?? jobWaitsFor;
+  const waiting = waitingText(deployment, useJobOf(deployment).data);
 
-  const hasWarnings = warnings.length > 0 || waitingFor != null;
+  const hasWarnings = warnings.length > 0 || waiting !== null;
   const isFailureShown = failure != null && status !== "changing";
   const isSummarised = !isFailureShown && !(status === "running" && hasWarnings);
 
@@ -36,7 +35,7 @@ export function Condition(props: ActionProps): ReactElement {
       {isSummarised && <Summary deployment={deployment} />}
       {isFailureShown && <Failure {...props} failure={failure} />}
       {failure != null && status === "changing" && <div className="banner tone-warn" role="status"><FailureText text={failure} /></div>}
-      {waitingFor != null && <p className="banner tone-warn wrap-anywhere" role="status">Waiting: {waitingFor}</p>}
+      {waiting !== null && <p className="banner tone-warn wrap-anywhere" role="status">{waiting}</p>}
       {warnings.map((warning, index) => (
         <div key={warning} className="banner tone-warn wrap-anywhere" role="status">
           <p>{warning}</p>
@@ -49,6 +48,15 @@ export function Condition(props: ActionProps): ReactElement {
       {owner != null && <p className="banner tone-info">This job belongs to the jobs file of {owner}. The next <code>millrace apply</code> overrides changes made here.</p>}
     </section>
   );
+}
+
+function waitingText({ waitingFor }: DeploymentInfo, job: JobDetails | undefined): string | null {
+  if (waitingFor != null) return `Waiting: ${waitingFor}`;
+  if (job?.["waiting-for"] === undefined) return null;
+
+  // Until a job runs, the reason has no subject: "needs 2 slots and has 1".
+  const isStarting = job.state === "CREATED" || job.state === "RESTARTING";
+  return isStarting ? `The job ${job["waiting-for"]}.` : `Waiting: ${job["waiting-for"]}`;
 }
 
 function Summary({ deployment }: { deployment: DeploymentInfo }): ReactElement {

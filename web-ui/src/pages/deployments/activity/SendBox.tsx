@@ -31,6 +31,7 @@ export function SendBox({ stream }: { stream: string }): ReactElement {
   const edit = (changed: Partial<StreamEvent>) => {
     key.current = newIdempotencyKey();
     draft.set({ ...event, ...changed });
+    if (!sending.isPending) sending.reset();
   };
 
   const needsToken = useSession().data?.authentication ?? false;

@@ -1,6 +1,6 @@
 /** An editor for a version's files, with sample input and the buttons that test, preview and deploy it. */
 import { useMutation } from "@tanstack/react-query";
-import { type ReactElement, type ReactNode, useMemo, useState } from "react";
+import { type ReactElement, type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { type NewVersion, testVersion } from "../../../api/deployments";
 import type { Draft } from "../../../api/drafts";
 import { useRefresh } from "../../../api/queries";
@@ -65,6 +65,12 @@ export function Workbench(props: WorkbenchProps): ReactElement {
   const text = editedText(edits, file);
   const mistake = useMemo(() => placeIn(errors ?? "", file.path), [errors, file.path]);
 
+  // In a narrow window, the outcome is below the editor and out of sight.
+  const results = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (steps.status !== "idle") results.current?.scrollIntoView({ block: "nearest" });
+  }, [steps.status]);
+
   const invalid = applyEdits(base, edits.settings) === null ? "Correct the options first." : null;
   const noSample = sampleOf(suggestion, edits.sample).records === "" ? "Enter sample input first." : null;
   const refusals: Record<Step, string | null> = { Test: invalid ?? noSample, Preview: whyNoPreview ?? invalid, Deploy: whyNoDeploy ?? invalid };
@@ -95,12 +101,14 @@ export function Workbench(props: WorkbenchProps): ReactElement {
             <div className="stack">
               <SampleFields suggestion={suggestion} edits={edits.sample} hasLookup={/\.lookup\(|FOR SYSTEM_TIME/i.test(text)}
                 onChange={(sample) => draft.set({ ...edits, sample })} />
-              {steps.isIdle && <p className="dim small">A test runs the code on these records, without state, secrets or network. It changes nothing.</p>}
-              {steps.isPending && <p className="dim small" role="status">{PROGRESS[steps.variables.step]}</p>}
-              {refusal !== null && <ErrorBanner text={refusal.message} />}
-              {outcome !== undefined && steps.variables.files !== edits.files && <p className="dim small">The code has changed since this result.</p>}
-              {outcome?.tested !== undefined && <TestOutcome result={outcome.tested} />}
-              {outcome?.previewed !== undefined && <PreviewResult preview={outcome.previewed} isRepair={failure !== null} />}
+              <div className="stack steps" ref={results}>
+                {steps.isIdle && <p className="dim small">A test runs the code on these records, without stored state, secrets or network. It changes nothing.</p>}
+                {steps.isPending && <p className="dim small" role="status">{PROGRESS[steps.variables.step]}</p>}
+                {refusal !== null && <ErrorBanner text={refusal.message} />}
+                {outcome !== undefined && steps.variables.files !== edits.files && <p className="dim small">The code has changed since this result.</p>}
+                {outcome?.tested !== undefined && <TestOutcome result={outcome.tested} />}
+                {outcome?.previewed !== undefined && <PreviewResult preview={outcome.previewed} isRepair={failure !== null} />}
+              </div>
             </div>
           </Panel>
           <Panel title="Settings">
