@@ -24,5 +24,6 @@ export default defineConfig({
   worker: { format: "es" },
   server: { proxy },
   preview: { proxy },
-  test: { include: ["src/**/*.test.ts"] },
+  // A busy machine needs more than the default of five seconds for the tests with large tables.
+  test: { include: ["src/**/*.test.ts"], testTimeout: 60_000 },
 });

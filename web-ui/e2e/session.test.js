@@ -36,7 +36,7 @@ test("a browser signs in with a token, and out again", async () => {
   await signIn(page, "mrt_wrong");
   await page.getByText("unknown, expired or revoked").waitFor();
   await signIn(page, ADMIN);
-  await page.getByText("No job is running").waitFor();
+  await page.getByTestId("stat-all-jobs").waitFor();
   assert.equal(await page.getByRole("combobox", { name: "Tenant" }).inputValue(), "default");
   await page.getByRole("button", { name: "Sign out" }).click();
   await page.getByRole("heading", { name: "Sign in" }).waitFor();

@@ -98,5 +98,5 @@ export async function picture(page, name, selector = "main > *") {
     return Math.max(...parts.map((part) => part.getBoundingClientRect().bottom));
   });
   mkdirSync(join(SCREENSHOTS, "docs"), { recursive: true });
-  await page.screenshot({ path: join(SCREENSHOTS, "docs", `${name}.png`), clip: { x: 0, y: 0, width: 1440, height: Math.ceil(bottom) + 12 } });
+  await page.screenshot({ path: join(SCREENSHOTS, "docs", `${name}.png`), clip: { x: 0, y: 0, width: 1440, height: Math.ceil(bottom) + 10 } });
 }
