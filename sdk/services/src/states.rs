@@ -3,6 +3,8 @@
 //! An entry's sub-key is the canonical text of its key. A list stores its length under the empty sub-key, and each element
 //! under its position. The list of a subtask has only positions, since the host renumbers them. In a state with a time to live, each entry expires on its own.
 
+mod batches;
+
 use millrace::batch::{BatchReader, BatchWriter, NO_TIMESTAMP};
 use millrace::{Data, Error, Result};
 use serde::{Deserialize, Serialize};
@@ -17,15 +19,6 @@ const DELETE_ALL: u8 = 3;
 
 /// Number of bytes that one call of `scan` reads.
 const SCAN_BYTES: u32 = 256 * 1024;
-
-/// Target size of a batch of changes, in bytes.
-const PUT_BYTES: usize = 64 * 1024;
-
-/// Maximum number of keys in one call of `get`.
-const GET_KEYS_MAX: usize = 256;
-
-/// The sub-key of a value state's only entry.
-const VALUE: &[u8] = b"null";
 
 /// The host's functions for state (`sdk/wit/millrace.wit`).
 pub trait Store {
@@ -62,6 +55,20 @@ pub enum Request<'a> {
     GetValues(Handle, Vec<String>),
     /// Sets the value state of each key, or removes it for `null`.
     PutValues(Handle, Vec<(String, &'a RawValue)>),
+    /// Returns the number of a map's entries or of a list's elements.
+    Count(Handle, Key),
+    /// Returns the canonical text of an entry's key.
+    KeyText(&'a RawValue),
+    /// Returns `[[[key, value], …] or null, …]`: the maps of the first keys, apart from those above a size in bytes.
+    /// Here and in the remaining requests, keys and values are JSON strings that hold their texts.
+    LoadMaps(Handle, Vec<Key>, u32),
+    /// Likewise returns `[[value, …] or null, …]`.
+    LoadLists(Handle, Vec<Key>, u32),
+    /// Sets entries of maps, or removes them for `null`.
+    PutEntries(Handle, Vec<(Key, String, Option<String>)>),
+    /// Appends to the lists of distinct keys.
+    AddElements(Handle, Vec<(Key, Vec<String>)>),
+    ClearAll(Handle, Vec<Key>),
 }
 
 /// Answers a request.
@@ -84,8 +91,26 @@ pub fn answer(store: &dyn Store, request: Request<'_>) -> Result<String> {
             })?;
             return Ok(is_empty.to_string());
         }
-        Request::GetValues(handle, keys) => return get_values(store, handle, keys),
-        Request::PutValues(handle, values) => put_values(store, handle, values),
+        Request::Count(handle, key) => {
+            let mut count = 0_u64;
+            of(handle, key).scan(SCAN_BYTES, |_, _| {
+                count += 1;
+                true
+            })?;
+            return Ok(count.to_string());
+        }
+        Request::KeyText(entry) => return Ok(canonical(entry.get())?),
+        Request::GetValues(handle, keys) => return batches::get_values(store, handle, keys),
+        Request::LoadMaps(handle, keys, bytes_max) => {
+            return batches::load(store, handle, keys, bytes_max, batches::write_entry);
+        }
+        Request::LoadLists(handle, keys, bytes_max) => {
+            return batches::load(store, handle, keys, bytes_max, batches::write_element);
+        }
+        Request::PutValues(handle, values) => batches::put_values(store, handle, values),
+        Request::PutEntries(handle, rows) => batches::put_entries(store, handle, rows),
+        Request::AddElements(handle, rows) => batches::add_elements(store, handle, rows)?,
+        Request::ClearAll(handle, keys) => batches::clear_all(store, handle, keys),
         Request::Put(handle, key, entry, value) => of(handle, key).set(&sub_key(entry)?, value.get()),
         Request::Remove(handle, key, entry) => of(handle, key).change(&sub_key(entry)?, &[DELETE]),
         Request::Clear(handle, key) => of(handle, key).change(&[], &[DELETE_ALL]),
@@ -102,51 +127,6 @@ pub fn answer(store: &dyn Store, request: Request<'_>) -> Result<String> {
         }
     }
     Ok("null".to_owned())
-}
-
-fn get_values(store: &dyn Store, handle: Handle, keys: Vec<String>) -> Result<String> {
-    let all: Vec<Entries<'_>> = keys.into_iter().map(|key| Entries::new(store, handle, Some(key))).collect();
-    let mut values = Vec::new();
-
-    // The host answers only the first keys if their values are large.
-    while values.len() < all.len() {
-        let wanted = &all[values.len()..];
-        let mut batch = BatchWriter::new(false, true);
-        for entries in wanted.iter().take(GET_KEYS_MAX) {
-            entries.push_row(VALUE, &[], &mut batch);
-        }
-
-        let found = store.get(handle.0, batch.finish());
-        let found = BatchReader::new(&found)?;
-        if found.is_empty() {
-            return Err(Error::msg("the host returned no values"));
-        }
-        for (entries, row) in wanted.iter().zip(found.rows()) {
-            let value = match row.payload {
-                [SET, stored @ ..] => entries.visible(stored)?,
-                _ => None,
-            };
-            values.push(value.unwrap_or("null").to_owned());
-        }
-    }
-    Ok(format!("[{}]", values.join(",")))
-}
-
-fn put_values(store: &dyn Store, handle: Handle, values: Vec<(String, &RawValue)>) {
-    let mut batch = BatchWriter::new(false, true);
-    for (key, value) in values {
-        let entries = Entries::new(store, handle, Some(key));
-        let change = if value.get() == "null" { vec![DELETE] } else { entries.setting(value.get()) };
-        entries.push_row(VALUE, &change, &mut batch);
-
-        if batch.size_bytes() >= PUT_BYTES {
-            store.put(handle.0, batch.finish());
-            batch.clear();
-        }
-    }
-    if !batch.is_empty() {
-        store.put(handle.0, batch.finish());
-    }
 }
 
 /// The entries of one state and one key.
@@ -224,13 +204,18 @@ impl<'a> Entries<'a> {
 
     /// Passes each sub-key and value to `see`, until it returns false. Leaves out the length of a list.
     fn scan(&self, bytes_at_once: u32, mut see: impl FnMut(&[u8], &str) -> bool) -> Result<()> {
+        self.scan_all(bytes_at_once, |sub_key, value| value.is_none_or(|value| see(sub_key, value)))
+    }
+
+    /// Like [`Self::scan`], and passes `None` for each value that has expired.
+    fn scan_all(&self, bytes_at_once: u32, mut see: impl FnMut(&[u8], Option<&str>) -> bool) -> Result<()> {
         let mut after = self.prefix.clone();
         loop {
             let found = self.store.scan(self.state, &self.prefix, Some(&after), bytes_at_once);
             let rows = BatchReader::new(&found)?;
             for row in rows.rows() {
                 let sub_key = row.key.get(self.prefix.len()..).unwrap_or_default();
-                if self.visible(row.payload)?.is_some_and(|value| !see(sub_key, value)) {
+                if !see(sub_key, self.visible(row.payload)?) {
                     return Ok(());
                 }
             }
