@@ -21,7 +21,7 @@ use crate::functions::windows::COUNT_WINDOW;
 use crate::functions::{connected, fold, keyed, plain, sql};
 use crate::json::{self, Json};
 use crate::layer::{Function, Layer};
-use crate::plan::{Described, Does, Keyed, Operator, Partitioning, Plan, Records, Step, Windows};
+use crate::plan::{Described, Does, Keyed, Offer, Operator, Partitioning, Plan, Records, Step, Windows};
 use crate::settings::Test;
 use crate::{custom, stored};
 
@@ -35,6 +35,7 @@ struct Context<'a> {
     has_exact_values: bool,
     /// Tells this bridge from older ones, which accept records only as a field of a reply.
     takes_lines: bool,
+    offers: &'a [Offer],
     #[serde(skip_serializing_if = "Option::is_none")]
     edition: Option<u16>,
     /// The component's files that are text.
@@ -82,6 +83,7 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
         parallelism: env.parallelism(),
         has_exact_values,
         takes_lines: true,
+        offers: Offer::ALL,
         edition: settings.edition,
         files,
     };
@@ -100,6 +102,7 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
         test: settings.test.as_ref(),
         tags_folds: plan.tags_folds,
         chain: plan.chain,
+        takes: &plan.takes,
         head: Head::new(&settings),
         built,
     };
@@ -143,6 +146,7 @@ struct Builder<'a> {
     test: Option<&'a Test>,
     tags_folds: bool,
     chain: Option<u32>,
+    takes: &'a [Offer],
     /// Each chain starts with a copy of this.
     head: Head,
     built: Vec<Built>,
@@ -334,7 +338,8 @@ impl Builder<'_> {
             }
             Does::Fold { of, function } if head.is_some() => {
                 let function = self.function(function);
-                let function = keyed::Process { function, head, has_end, ttl_ms: None, states: Vec::new() };
+                let (states, takes) = (Vec::new(), Vec::new());
+                let function = keyed::Process { function, head, has_end, ttl_ms: None, states, takes };
                 self.keyed(of)?.process_bulk(("fold", "Fold"), function, None)
             }
             Does::Fold { of, function } => {
@@ -342,7 +347,8 @@ impl Builder<'_> {
                 self.keyed(of)?.process_bulk(("fold", "Fold"), function, None)
             }
             Does::ProcessKeyed { of, function, ttl_ms, states, with, broadcast } => {
-                let function = keyed::Process { function: self.function(function), head, has_end, ttl_ms, states };
+                let (function, takes) = (self.function(function), self.takes.to_vec());
+                let function = keyed::Process { function, head, has_end, ttl_ms, states, takes };
                 let keyed = with.map_or_else(|| self.keyed(of), |with| self.connected(of, with))?;
                 let broadcast = broadcast.map(|step| self.stream(step)).transpose()?;
                 keyed.process_bulk(("keyed-process", "KeyedProcess"), function, broadcast)
@@ -355,10 +361,17 @@ impl Builder<'_> {
                     let second = if is_broadcast { second.broadcast() } else { second.beside_its_reader() };
                     both = both.union(&second);
                 }
-                let function = self.function(function);
+                let (function, takes) = (self.function(function), self.takes.to_vec());
                 both.process_bulk_to_end(("co-process", "Co-Process"), move |declared| {
-                    let states = Declared::open(&states, declared)?;
-                    Ok(connected::Process { function, head, has_end, states, is_broadcast })
+                    let states = Declared::open(&states, &takes, declared)?;
+                    Ok(connected::Process {
+                        function,
+                        head,
+                        has_end,
+                        cache: states.cache_number(),
+                        states,
+                        is_broadcast,
+                    })
                 })
             }
             Does::Via { of, component, function, config, records } => {

@@ -26,6 +26,7 @@
 pub(crate) mod chain;
 pub(crate) mod connected;
 mod decoded;
+mod due;
 pub(crate) mod fold;
 pub(crate) mod joins;
 pub(crate) mod keep;
@@ -76,6 +77,8 @@ pub(crate) struct Reply<'a> {
     pub named_bytes: usize,
     /// Timer changes: the key's index, the clock, the time, and `true` to set the timer or `false` to delete it.
     pub timers: Vec<(usize, &'a str, i64, bool)>,
+    /// The number of timers that the language has handled, if it has ended the call early.
+    pub handled: Option<usize>,
     pub accumulated: Vec<Accumulated<'a>>,
 }
 

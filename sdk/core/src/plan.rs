@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace::{Data, Stream};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// An application.
@@ -32,6 +32,23 @@ pub struct Plan {
     /// The function that runs chains of maps, filters, timestamp functions and key selectors (`PROTOCOL.md`).
     #[serde(default)]
     pub chain: Option<u32>,
+    /// Those of the builder's `offers` that the language takes.
+    #[serde(default)]
+    pub takes: Vec<Offer>,
+}
+
+/// An optional part of the protocol (`PROTOCOL.md`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Offer {
+    /// The language caches maps and lists.
+    Collections,
+    /// The language gets many timers in one call.
+    TimerBatches,
+}
+
+impl Offer {
+    pub(crate) const ALL: &[Self] = &[Self::Collections, Self::TimerBatches];
 }
 
 /// An operator for other components.

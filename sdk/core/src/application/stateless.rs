@@ -53,8 +53,8 @@ impl Builder<'_> {
             return stream.process_bulk(names, plain::process(function));
         }
         stream.process_bulk_to_end(names, move |declared| {
-            let states = Declared::open(&[], declared)?;
-            Ok(connected::Process { function, head, has_end, states, is_broadcast: false })
+            let states = Declared::open(&[], &[], declared)?;
+            Ok(connected::Process { function, head, has_end, cache: 0, states, is_broadcast: false })
         })
     }
 

@@ -61,6 +61,15 @@ impl Call {
         Self { links: Some(links), checks: head.shares_records && head.is_test, inputs }
     }
 
+    /// Notes that the function has handled only its first inputs.
+    pub fn end_after(&mut self, handled: usize) -> Result<()> {
+        if !(1..=self.inputs).contains(&handled) {
+            return Err(json::fault(format_args!("{handled} of {} events were handled", self.inputs)));
+        }
+        self.inputs = handled;
+        Ok(())
+    }
+
     fn has(&self, kind: LinkKind) -> bool {
         self.links.iter().flatten().any(|link| link.kind == kind)
     }

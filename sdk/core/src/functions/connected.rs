@@ -58,15 +58,17 @@ pub(crate) struct Process {
     pub head: Option<Head>,
     pub has_end: bool,
     pub states: Declared,
+    pub cache: u64,
     pub is_broadcast: bool,
 }
 
 impl Process {
     fn call(&self, call: &Call, events: &str, now: i64) -> Result<String> {
         let start = call.input_start();
-        let times = format!("\"watermark\":null,\"now\":{now}{}", self.states.field);
+        let times = format!("\"watermark\":null,\"now\":{now}{}", self.states.fields());
         let input = if self.head.is_some() {
-            format!("{start}\"cache\":0,\"save\":0,\"keep\":0,{times},\"keys\":[],\"events\":{events}}}")
+            let cache = self.cache;
+            format!("{start}\"cache\":{cache},\"save\":0,\"keep\":0,{times},\"keys\":[],\"events\":{events}}}")
         } else {
             format!("{start}\"keys\":[],\"events\":{events},{times}}}")
         };

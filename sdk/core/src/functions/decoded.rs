@@ -20,6 +20,9 @@ const DECODED_FACTOR: usize = 8;
 /// A capacity that needs no supervision by the host.
 const SAFE_CAPACITY_BYTES: usize = 4 << 20;
 
+/// The capacity for states with a time to live. Their entries stay until the cache is emptied, long after they have expired.
+const EXPIRING_CAPACITY_BYTES: usize = 2 << 20;
+
 /// The cache is emptied if its states grow this far beyond its capacity.
 const OVERFLOW_BYTES_MAX: usize = 2 << 20;
 
@@ -43,13 +46,19 @@ const INTERVAL_FACTOR_MAX: usize = 8;
 const SAVED_BYTES_PER_CALL: usize = 1 << 20;
 
 thread_local! {
-    /// The number of the last cache. Number 0 is for functions without keys.
+    /// The number of the last cache. Number 0 is for functions that cache nothing.
     static LAST_NUMBER: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns the number of a new cache.
+pub(super) fn next_number() -> u64 {
+    LAST_NUMBER.set(LAST_NUMBER.get() + 1);
+    LAST_NUMBER.get()
 }
 
 struct Entry {
     key: Rc<str>,
-    /// The size of its state when that was last encoded.
+    /// The size of its state when that was last encoded, or 0 if it had none.
     state_bytes: usize,
     /// The size of its events since then.
     unsaved_bytes: usize,
@@ -78,11 +87,11 @@ pub(super) struct Decoded {
 
 impl Decoded {
     /// `memory_bytes` is what the host allows for caches, or 0 if it has not said so.
-    pub fn new(memory_bytes: usize) -> Self {
-        LAST_NUMBER.set(LAST_NUMBER.get() + 1);
-        let capacity_bytes = if memory_bytes == 0 { SAFE_CAPACITY_BYTES } else { memory_bytes / DECODED_FACTOR };
+    pub fn new(memory_bytes: usize, expires: bool) -> Self {
+        let allowed_bytes = if memory_bytes == 0 { SAFE_CAPACITY_BYTES } else { memory_bytes / DECODED_FACTOR };
+        let capacity_bytes = if expires { allowed_bytes.min(EXPIRING_CAPACITY_BYTES) } else { allowed_bytes };
         Self {
-            number: LAST_NUMBER.get(),
+            number: next_number(),
             capacity_bytes,
             is_growing: capacity_bytes > SAFE_CAPACITY_BYTES,
             interval_bytes: INTERVAL_BYTES_MIN,
@@ -111,6 +120,18 @@ impl Decoded {
 
     pub fn key_at(&self, place: usize) -> Option<&str> {
         self.entries.get(place).map(|entry| &*entry.key)
+    }
+
+    /// Like [`Self::place_of`], for a key whose stored state is absent. If the language still has a state for it, that has
+    /// expired. Its entry is then never used again, and the key needs a new one.
+    pub fn place_without_state(&mut self, key: &str) -> Option<usize> {
+        let place = self.place_of(key)?;
+        if self.entries[place].state_bytes == 0 {
+            return Some(place);
+        }
+
+        self.places.remove(key);
+        None
     }
 
     /// Appends a key unless the cache is full. Once it has refused a key, it refuses the other keys of that call too.
@@ -172,9 +193,10 @@ impl Decoded {
         firsts
     }
 
-    /// Notes the new size of a saved state.
-    pub fn resize(&mut self, place: usize, state_bytes: usize) {
-        let entry = &mut self.entries[place];
+    /// Notes the new size of a saved state, if its key was admitted.
+    pub fn resize(&mut self, place: usize, state: &str) {
+        let Some(entry) = self.entries.get_mut(place) else { return };
+        let state_bytes = if state == "null" { 0 } else { state.len() };
         self.entry_bytes = self.entry_bytes - entry.state_bytes + state_bytes;
         entry.state_bytes = state_bytes;
     }
@@ -219,7 +241,7 @@ mod tests {
     #[test]
     fn the_capacity_follows_the_memory_of_the_instance() {
         for (memory_bytes, admitted) in [(0, 4), (16 * MIB, 2), (128 * MIB, 16)] {
-            let mut cache = Decoded::new(memory_bytes);
+            let mut cache = Decoded::new(memory_bytes, false);
             offer(&mut cache, 0..100);
             assert_eq!(cache.len(), admitted);
         }
@@ -228,7 +250,7 @@ mod tests {
     #[test]
     fn a_cache_that_has_stopped_growing_keeps_its_size() {
         for (before, admitted) in [(1, 4), (9, 9)] {
-            let mut cache = Decoded::new(128 * MIB);
+            let mut cache = Decoded::new(128 * MIB, false);
             offer(&mut cache, 0..before);
             cache.stop_growing();
 
@@ -244,7 +266,7 @@ mod tests {
 
     #[test]
     fn large_changes_are_saved_in_several_calls() {
-        let mut cache = Decoded::new(128 * MIB);
+        let mut cache = Decoded::new(128 * MIB, false);
         offer(&mut cache, 0..10);
         for place in [5, 2, 9, 5] {
             cache.note_event(place, 10);

@@ -10,7 +10,7 @@
 //!
 //! A function that starts a chain keeps states decoded between calls, and gets only the keys that it lacks (`PROTOCOL.md`).
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::fmt::Write;
 
@@ -22,11 +22,12 @@ use millrace::{BroadcastContext, Clock, KeyedContext, Result, StateTtlConfig, St
 use super::chain::{Call, Head, needs_no_times};
 use super::connected::{of_second, push_event};
 use super::decoded::Decoded;
+use super::due::{BatchSize, Due, Timer};
 use super::states::Declared;
-use super::{Accumulators, Reply, Used, accumulate};
+use super::{Accumulators, Reply, Used, accumulate, check_count};
 use crate::json::{self, Json, Raw};
 use crate::layer::Function;
-use crate::plan::State;
+use crate::plan::{Offer, State};
 
 /// The name of a function's state.
 pub(super) const STATE: &str = "state";
@@ -52,6 +53,16 @@ fn clock_name(clock: Clock) -> &'static str {
     match clock {
         Clock::EventTime => "event",
         Clock::ProcessingTime => "processing",
+    }
+}
+
+fn change_timer(clock: Clock, (time, key): Timer<KeyHandle>, is_set: bool, context: &mut Context) {
+    context.turn_to(key, None);
+    match (clock, is_set) {
+        (Clock::EventTime, true) => context.register_event_time_timer(time),
+        (Clock::EventTime, false) => context.delete_event_time_timer(time),
+        (Clock::ProcessingTime, true) => context.register_processing_time_timer(time),
+        (Clock::ProcessingTime, false) => context.delete_processing_time_timer(time),
     }
 }
 
@@ -81,14 +92,27 @@ pub(crate) struct Process {
     pub has_end: bool,
     pub ttl_ms: Option<i64>,
     pub states: Vec<State>,
+    pub takes: Vec<Offer>,
 }
 
 /// The states of a function in one instance.
 pub(crate) struct Opened {
-    /// The state that comes with each key. It is out of date for a key that the language holds.
+    /// The state that comes with each key. It is out of date for a key that the language holds, unless it can expire.
     state: ValueState<Json>,
     named: Declared,
     decoded: RefCell<Decoded>,
+    /// The timers that the host is delivering, and their clock.
+    delivered: RefCell<Option<(Clock, Vec<Timer<KeyHandle>>)>>,
+    timer_batch: Cell<BatchSize>,
+}
+
+/// What is left to do after a call.
+struct Handled {
+    /// The number of events that the language has handled.
+    count: usize,
+    reply_bytes: usize,
+    /// The timers that they have set (`true`) or deleted, in order.
+    timers: Vec<(Clock, Timer<KeyHandle>, bool)>,
 }
 
 /// A record, a timer or the end of the input.
@@ -132,7 +156,7 @@ impl Input {
         self.keys.push_str(key);
         self.keys.push(',');
         opened.state.with(|state| self.keys.push_str(state.map_or("null", String::as_str)));
-        if !opened.named.field.is_empty() {
+        if !opened.named.is_empty() {
             self.keys.push(',');
             json::quote(key, &mut self.keys);
         }
@@ -148,7 +172,7 @@ impl Process {
             i64::MAX => "\"end\"".to_owned(),
             time => time.to_string(),
         };
-        let times = format!("\"watermark\":{watermark},\"now\":{now}{}", opened.named.field);
+        let times = format!("\"watermark\":{watermark},\"now\":{now}{}", opened.named.fields());
 
         // Writing to a string does not fail.
         let mut text = call.input_start();
@@ -165,8 +189,7 @@ impl Process {
 
     /// Returns the input for some events, and the index of each event's key.
     fn input(&self, opened: &Opened, events: &[Event<'_>], context: &mut Context) -> (Input, Vec<usize>) {
-        // Only the bridge sees a state expire.
-        let may_cache = self.head.is_some() && self.ttl_ms.is_none();
+        let expires = self.ttl_ms.is_some();
         let decoded = &mut *opened.decoded.borrow_mut();
         let known = decoded.len();
 
@@ -177,15 +200,19 @@ impl Process {
             context.turn_to(event.key, None);
             let key = context.key();
             let next = known + added.len();
-            let place = decoded.place_of(key).unwrap_or_else(|| *added.entry(event.key).or_insert(next));
+            let may_have_expired = expires && !opened.state.exists();
+            let cached = if may_have_expired { decoded.place_without_state(key) } else { decoded.place_of(key) };
+            let place = cached.unwrap_or_else(|| *added.entry(event.key).or_insert(next));
             if place == next {
                 input.push_key(opened, key);
-                if may_cache {
+                if self.head.is_some() {
                     decoded.offer(key, opened.state.with(|state| state.map_or(0, String::len)));
                 }
             }
 
-            decoded.note_event(place, event.record.len());
+            if !expires {
+                decoded.note_event(place, event.record.len());
+            }
             json::append(&mut input.events, "");
             push_event(Some(place), event.record, event.time, event.cause, &mut input.events);
             places.push(place);
@@ -196,6 +223,10 @@ impl Process {
             input.save = Some(decoded.len());
             input.keep = Some(decoded.len());
         }
+        // A change in place renews the time to live from now on, and only the state's text shows such a change.
+        if expires {
+            input.save = Some(0);
+        }
         (input, places)
     }
 
@@ -203,14 +234,63 @@ impl Process {
     fn handle(
         &self,
         opened: &Opened,
-        call: &Call,
+        call: Call,
         events: &[Event<'_>],
         time_of: &dyn Fn(usize) -> Option<i64>,
         context: &mut Context,
     ) -> Result<()> {
+        let handled = self.run(opened, call, events, time_of, context)?;
+        check_count(handled.count, events.len())?;
+        for (clock, timer, is_set) in handled.timers {
+            change_timer(clock, timer, is_set, context);
+        }
+        Ok(())
+    }
+
+    /// Fires the timers that the host has delivered, and those that their handlers set before the last of them.
+    fn fire(&self, opened: &Opened, clock: Clock, mut due: Due<KeyHandle>, context: &mut Context) -> Result<()> {
+        let cause = Some(clock_name(clock));
+        loop {
+            let size = opened.timer_batch.get();
+            let timers = due.upcoming(size.0.min(self.function.batch));
+            if timers.is_empty() {
+                break;
+            }
+
+            let event_of = |&(time, key): &Timer<KeyHandle>| Event { key, record: "null", time: Some(time), cause };
+            let events: Vec<Event<'_>> = timers.iter().map(event_of).collect();
+            let call = Call::new(self.head.as_ref(), context.outputs().links(), events.len());
+            let handled = self.run(opened, call, &events, &|index| events[index].time, context)?;
+            opened.timer_batch.set(size.after(timers.len(), handled.count, handled.reply_bytes));
+
+            due.remove_fired(&timers[..handled.count]);
+            for (its_clock, timer, is_set) in handled.timers {
+                if its_clock != clock || !due.change(timer, is_set) {
+                    change_timer(its_clock, timer, is_set, context);
+                }
+            }
+        }
+
+        for timer in due.into_remaining() {
+            change_timer(clock, timer, true, context);
+        }
+        Ok(())
+    }
+
+    /// Makes one call, stores its states, and emits its records.
+    fn run(
+        &self,
+        opened: &Opened,
+        mut call: Call,
+        events: &[Event<'_>],
+        time_of: &dyn Fn(usize) -> Option<i64>,
+        context: &mut Context,
+    ) -> Result<Handled> {
         let (input, places) = self.input(opened, events, context);
-        let answer = self.call(opened, call, &input).map_err(|error| call.failed(error, &mut context.outputs()))?;
+        let answer = self.call(opened, &call, &input).map_err(|error| call.failed(error, &mut context.outputs()))?;
         let reply = Reply::read(&answer)?;
+        let count = reply.handled.unwrap_or(events.len());
+        call.end_after(count)?;
         opened.decoded.borrow_mut().named_bytes = reply.named_bytes;
 
         let mut handles = HashMap::with_hasher(RandomState::default());
@@ -221,19 +301,18 @@ impl Process {
         for used in &reply.states {
             context.turn_to(handle_of(used.0)?, None);
             store(&opened.state, used);
+            opened.decoded.borrow_mut().resize(used.0, used.1.get());
         }
+
+        let mut timers = Vec::with_capacity(reply.timers.len());
         for &(place, clock, time, is_set) in &reply.timers {
-            context.turn_to(handle_of(place)?, None);
-            match (clock, is_set) {
-                ("event", true) => context.register_event_time_timer(time),
-                ("event", false) => context.delete_event_time_timer(time),
-                (_, true) => context.register_processing_time_timer(time),
-                (_, false) => context.delete_processing_time_timer(time),
-            }
+            let clock = if clock == "event" { Clock::EventTime } else { Clock::ProcessingTime };
+            timers.push((clock, (time, handle_of(place)?), is_set));
         }
 
         call.emit(&reply, time_of, &mut context.outputs())?;
-        accumulate(context, &reply.accumulated)
+        accumulate(context, &reply.accumulated)?;
+        Ok(Handled { count, reply_bytes: answer.len(), timers })
     }
 
     /// Stores all states that the language may have changed. It then keeps `keep` keys, or all.
@@ -260,7 +339,7 @@ impl Process {
         let mut keys = Vec::with_capacity(reply.states.len());
         for &Used(place, state, _) in &reply.states {
             keys.push(decoded.key_at(place).ok_or_else(|| unknown_key(place))?.to_owned());
-            decoded.resize(place, state.get().len());
+            decoded.resize(place, state.get());
         }
 
         for (handle, used) in context.load_keys(&keys)?.into_iter().zip(&reply.states) {
@@ -280,18 +359,31 @@ impl KeyedBulkFunction<Json, Json> for Process {
             states.with_ttl(StateTtlConfig::new(ttl_ms));
         }
         let state = states.value(STATE)?;
-        let decoded = RefCell::new(Decoded::new(cache_limit_bytes()));
-        Ok(Opened { state, named: Declared::open(&self.states, states)?, decoded })
+        let named = Declared::open(&self.states, &self.takes, states)?;
+        let decoded = RefCell::new(Decoded::new(cache_limit_bytes(), self.ttl_ms.is_some()));
+        Ok(Opened { state, named, decoded, delivered: RefCell::default(), timer_batch: Cell::new(BatchSize::FIRST) })
     }
 
     fn process(&self, opened: &Opened, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
+        if let [KeyedEvent { key, timestamp: Some(time), cause: Cause::Timer(clock) }] = events
+            && self.takes.contains(&Offer::TimerBatches)
+        {
+            opened.delivered.borrow_mut().get_or_insert_with(|| (*clock, Vec::new())).1.push((*time, *key));
+            return Ok(());
+        }
+
         let events_max = if self.head.is_some() { CHAINED_EVENTS_MAX } else { usize::MAX };
         for events in events.chunks(self.function.batch.min(events_max)) {
             let events: Vec<Event<'_>> = events.iter().map(Event::of).collect();
             let call = Call::new(self.head.as_ref(), context.outputs().links(), events.len());
-            self.handle(opened, &call, &events, &|index| events[index].time, context)?;
+            self.handle(opened, call, &events, &|index| events[index].time, context)?;
         }
         Ok(())
+    }
+
+    fn after_timers(&self, opened: &Opened, context: &mut Context) -> Result<()> {
+        let Some((clock, timers)) = opened.delivered.take() else { return Ok(()) };
+        self.fire(opened, clock, Due::new(timers), context)
     }
 
     fn process_broadcast(
@@ -319,7 +411,7 @@ impl KeyedBulkFunction<Json, Json> for Process {
         let time = context.timestamp();
         let call = Call::new(self.head.as_ref(), context.outputs().links().take_while(needs_no_times), 1);
         let event = Event { key, record: "null", time: None, cause: Some("end") };
-        self.handle(opened, &call, &[event], &|_| time, context)
+        self.handle(opened, call, &[event], &|_| time, context)
     }
 
     fn write_back(&self, opened: &Opened, context: &mut Context) -> Result<()> {

@@ -131,14 +131,37 @@ fn a_failure_names_the_operator_of_its_step() {
 }
 
 #[test]
-fn a_hot_state_is_decoded_once_unless_it_can_expire() {
-    for (ttl_ms, decoded_states) in [(None, 10), (Some(1_000_000), 510)] {
+fn a_hot_state_is_decoded_once_and_encoded_after_each_call_only_if_it_can_expire() {
+    for (ttl_ms, encoded_states) in [(None, 20), (Some(1_000_000), 500)] {
         let mut counts = counts(LAST_DIGIT, COUNT);
         counts["does"]["processKeyed"]["ttlMs"] = json!(ttl_ms);
         let job = Job::new(&[counts]);
         assert_eq!(job.run(PipelineOptions::new().rows_per_batch(1), 0..500).unwrap(), ["50"; 10]);
-        assert_eq!(job.log.borrow().decoded_states, decoded_states);
+        assert_eq!(job.log.borrow().decoded_states, 10);
+        assert_eq!(job.log.borrow().encoded_states, encoded_states);
     }
+}
+
+#[test]
+fn a_decoded_state_expires_also_when_the_cache_is_full() {
+    // The padding fills the cache with the first rounds' expired entries.
+    let mut counts = counts(SAME, COUNT_PADDED);
+    counts["does"]["processKeyed"]["ttlMs"] = json!(100);
+    let mut harness = PipelineHarness::new(Job::new(&[counts]).builder(), &PipelineOptions::new()).unwrap();
+
+    let mut now_ms = 0;
+    for gap_ms in [100; 8].into_iter().chain([99, 99]) {
+        now_ms += gap_ms;
+        harness.set_processing_time(now_ms).unwrap();
+        for key in ["1", "2", "3", "1"] {
+            harness.push("numbers", key, None).unwrap();
+        }
+    }
+
+    harness.watermark(i64::MAX).unwrap();
+    let mut rows = harness.take_lines("rows").unwrap();
+    rows.sort();
+    assert_eq!(rows, ["3", "3", "6"]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod chains;
 mod language;
+mod timers;
 
 use std::rc::Rc;
 
