@@ -32,6 +32,9 @@ _LOADERS = ("millrace_runtime.py", "millrace_imports.py")
 
 _CHAIN_INPUT_START = '{"steps":'
 
+_TAKEN_OFFERS = ("collections", "timerBatches")
+"""The optional parts of ``sdk/core/PROTOCOL.md`` that this SDK implements."""
+
 SOURCE_MARKER = "/.millrace/source"
 """Exists if the application was uploaded as source files, without ``millrace build``."""
 
@@ -84,6 +87,8 @@ class Application:
         chain = plan.register(partial(chains.run, plan.functions, self._values, self._watcher))
         self._functions = plan.functions
         described = {"name": env.name, "args": args.asked, "steps": plan.steps, "operators": env._operators}
+        if "offers" in context:
+            described["takes"] = [offer for offer in context["offers"] if offer in _TAKEN_OFFERS]
         return json.dumps({**described, "chain": chain, "hasExactValues": is_exact})
 
     def call(self, function: int, input: str) -> str:

@@ -2,11 +2,12 @@
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from copy import deepcopy
 from datetime import datetime, timedelta
 from typing import Any, NamedTuple, TypeVar, overload
 
-from millrace.entries import Cache, Entry
+from millrace.entries import SMALL_BYTES_MAX, Cache, Entry
 from millrace.states import BroadcastState, ListState, MapState, State, StoredList, StoredMap
 from millrace.tags import ATOMS, is_flat_tuple
 from millrace.values import Values
@@ -35,23 +36,24 @@ class Context:
         "_accumulated",
         "_added",
         "_entry",
-        "_handles",
         "_is_broadcast",
         "_new_sides",
         "_place",
         "_sides",
+        "_stores",
         "_values",
         "_views",
         "_watcher",
         "timestamp",
     )
 
-    def __init__(self, values: Values, handles: dict[str, str] | None = None, watcher: Watcher | None = None) -> None:
+    def __init__(self, values: Values, stores: dict[str, Any] | None = None, watcher: Watcher | None = None) -> None:
         self.timestamp: int | None = None
         """The timestamp of the record being handled, in milliseconds since 1970, or None if it has none."""
         self._values = values
         self._watcher = watcher if values.edition >= 2027 else None
-        self._handles = handles or {}
+        self._stores = stores or {}
+        """The store of each named state, by its name."""
         self._views: dict[str, StoredList[Any] | StoredMap[Any, Any]] = {}
         self._is_broadcast = False
         self._place: int | None = None
@@ -69,18 +71,24 @@ class Context:
     def __getitem__(self, state: ListState[V]) -> StoredList[V]: ...
     def __getitem__(self, state: State) -> Any:
         """Returns a named state, which is valid until the function returns."""
-        if state.name not in self._views:
-            if state.name not in self._handles:
-                raise KeyError(f"the state {state.name!r} is not among the `states` of this operator")
-            place = f"{self._handles[state.name]},{self._key_text() if state.is_keyed else 'null'}"
-            read_only = state.name if isinstance(state, BroadcastState) and not self._is_broadcast else None
-            if isinstance(state, ListState):
-                self._views[state.name] = StoredList(self._values, place, state.name, self._watcher)
-            else:
-                self._views[state.name] = StoredMap(self._values, place, read_only)
-        return self._views[state.name]
+        name = state.name
+        view = self._views.get(name)
+        if view is not None:
+            return view
 
-    def _key_text(self) -> str:
+        store = self._stores.get(name)
+        if store is None:
+            raise KeyError(f"the state {name!r} is not among the `states` of this operator")
+
+        key = self._key_text() if state.is_keyed else None
+        if isinstance(state, ListState):
+            view = StoredList(store, key, name, self._watcher)
+        else:
+            view = StoredMap(store, key, None if state.is_keyed or self._is_broadcast else name)
+        self._views[name] = view
+        return view
+
+    def _key_text(self) -> str | None:
         raise TypeError("this record has no key, so it has only broadcast and operator state")
 
     def _note_states(self, watcher: Watcher, function: Callable[..., Any]) -> None:
@@ -95,8 +103,9 @@ class Context:
 
     def _end_event(self, origin: int) -> None:
         """Collects the side outputs of an event, writes its named states, and removes attributes that it has added."""
-        self._sides += [(origin, tag, record) for tag, record in self._new_sides]
-        self._new_sides.clear()
+        if self._new_sides:
+            self._sides += [(origin, tag, record) for tag, record in self._new_sides]
+            self._new_sides.clear()
 
         while self._views:
             self._views.popitem()[1]._end()
@@ -150,20 +159,32 @@ class Context:
 class KeyedContext(Context):
     """The context of a function with state and timers for each key."""
 
-    __slots__ = ("_before", "_encoded_before", "_entries", "_has_ttl", "_large", "_timers", "_used", "now", "watermark")
+    __slots__ = (
+        "_before",
+        "_entries",
+        "_firing",
+        "_has_ttl",
+        "_large",
+        "_stop_at",
+        "_texts",
+        "_timers",
+        "_used",
+        "now",
+        "watermark",
+    )
 
     def __init__(
         self,
         values: Values,
         watcher: Watcher,
-        handles: dict[str, str],
+        stores: dict[str, Any],
         cache: Cache,
         watermark: float | None,
         now: int,
         *,
         has_ttl: bool,
     ) -> None:
-        super().__init__(values, handles, watcher)
+        super().__init__(values, stores, watcher)
         self.watermark = watermark
         """The operator's watermark, in milliseconds since 1970: records up to this time should have arrived.
 
@@ -177,16 +198,22 @@ class KeyedContext(Context):
         self._has_ttl = has_ttl
         self._before: Any = None
         """The object that the state was at the start of this event."""
-        self._encoded_before: bytes | None = None
+        self._texts: dict[Entry, bytes] = {}
+        """With a time to live: the states that this call has read again, as their first events left them."""
         self._timers: list[list[Any]] = []
+        self._firing: list[Any] | None = None
+        """The current event, if this call is for timers."""
+        self._stop_at: float = math.inf
+        """The call has to end before a timer at this time, because a handler has changed what fires from then on."""
 
     def _here(self) -> int:
         if self._place is None:
             raise TypeError("a broadcast record has no key, so it has no timers, and only broadcast and operator state")
         return self._place
 
-    def _key_text(self) -> str:
-        return self._values.write(self._entries[self._here()].key_text)
+    def _key_text(self) -> str | None:
+        place = self._place
+        return self._entries[self._here() if place is None else place].key_text
 
     @property
     def key(self) -> Any:
@@ -205,10 +232,11 @@ class KeyedContext(Context):
         if entry is None:
             place = self._here()
             entry = self._entry = self._entries[place]
+            if self._has_ttl and self._used[place]:
+                self._look_for_change(entry)
             # A state that was read is always saved, because it may have been changed in place.
             self._used[place] = 1
 
-            self._encoded_before = entry.encoded
             if entry.encoded is not None:
                 entry.decode(self._values)
             self._before = entry.state
@@ -221,7 +249,7 @@ class KeyedContext(Context):
             place = self._here()
             self._used[place] = 1
             entry = self._entry = self._entries[place]
-            entry.encoded = self._encoded_before = self._before = None
+            entry.encoded = self._before = None
 
         entry.is_written = True
         entry.state = value
@@ -231,16 +259,30 @@ class KeyedContext(Context):
         self._entry = None
         is_replaced = entry.state is not self._before
 
-        if self._has_ttl and not entry.is_large:
-            entry.encode(self._values)
-            # The core cannot see a change that a later record undoes, but it renews the time to live.
-            if self._encoded_before is not None and self._encoded_before != entry.encoded:
-                entry.is_written = True
-        elif (is_replaced or not self._values.shares_objects) and type(entry.state) not in self._values.storable_atoms:
+        if (is_replaced or not self._values.shares_objects) and type(entry.state) not in self._values.storable_atoms:
             entry.separate(self._values, is_replaced=is_replaced)
 
         if entry.is_large and not self._values.shares_objects:
             self._large.add(entry)
+
+    def _look_for_change(self, entry: Entry) -> None:
+        """Notices a change in place that a later event undoes. It renews the time to live, but the core cannot see it."""
+        if entry.is_written or (entry.encoded is None and type(entry.state) in ATOMS):
+            return
+
+        # Encoding a large state for each record would take too long.
+        earlier = self._texts.get(entry)
+        if earlier is not None and len(earlier) > SMALL_BYTES_MAX and self._values.is_exact:
+            return
+
+        text = self._texts[entry] = entry.encoded or self._values.encode_state(entry.state)
+        entry.is_written = earlier is not None and text != earlier
+
+    def _end_call(self) -> None:
+        for entry in self._texts:
+            # Saving the state fails too, with a better message.
+            with suppress(Exception):
+                self._look_for_change(entry)
 
     def set_timer(self, at: float | datetime, clock: Clock = "event") -> None:
         """Sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once."""
@@ -260,4 +302,11 @@ class KeyedContext(Context):
         self._change_timer(at, clock, is_set=False)
 
     def _change_timer(self, at: float | datetime, clock: Clock, *, is_set: bool) -> None:
-        self._timers.append([self._here(), "processing" if is_processing_time(clock) else "event", time_ms(at), is_set])
+        place = self._here()
+        clock = "processing" if clock != "event" and is_processing_time(clock) else "event"
+        time = time_ms(at)
+        self._timers.append([place, clock, time, is_set])
+
+        firing = self._firing
+        if firing is not None and clock == firing[3] and (is_set or time > firing[2]):
+            self._stop_at = min(self._stop_at, time)

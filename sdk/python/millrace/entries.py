@@ -5,6 +5,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from millrace.cached_stores import Collections
 from millrace.values import Values
 
 SMALL_BYTES_MAX = 1_024
@@ -83,6 +84,7 @@ class Cache:
         """For each entry, 1 if its state was used since it was last saved."""
         self.large: set[Entry] = set()
         """The large states that this call has used. Edition 2026 copies them when the call ends."""
+        self.collections = Collections()
 
     def extend(self, entries: list[Entry]) -> None:
         """Adds the keys of a call."""

@@ -1,9 +1,11 @@
 """Wraps process functions, folds and window functions, whose records start a chain (``sdk/core/PROTOCOL.md``)."""
 
+import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import length_hint
 from typing import Any
 
+from millrace import named_states
 from millrace.calls import Function, User, blame, check
 from millrace.chains import Chain
 from millrace.contexts import Context, KeyedContext
@@ -15,6 +17,11 @@ from millrace.tags import ATOMS, Refused
 from millrace.values import Values
 from millrace.watcher import Watcher
 from millrace.windows import TimeWindow
+
+_CLOCKS = ("event", "processing")
+
+_SLOW_OVERLAPS_MIN = 10
+"""From this number of windows for each record, a fold should have a ``merge``."""
 
 
 class Process:
@@ -39,7 +46,7 @@ class Process:
         """Handles the events of one call."""
         values = self._plan.values
         is_keyed = self._does == "processKeyed"
-        cache = _cache(self._plan, given) if is_keyed else Cache()
+        cache = _cache(self._plan, given) if is_keyed or given["cache"] else Cache()
         watcher = self._plan.watcher
         function, _ = self._handlers.get(None, (None, None))
         has_state = is_keyed or bool(self._states)
@@ -49,20 +56,25 @@ class Process:
         if self._does == "process":
             context = Context(values)
         else:
-            named = zip(self._states, given.get("states", ()), strict=True)
-            handles = {state.name: values.write(handle) for state, handle in named}
+            stores = named_states.begin_call(self._states, given, values, cache, chain) if self._states else {}
             watermark = float("inf") if given["watermark"] == "end" else given["watermark"]
-            context = KeyedContext(values, watcher, handles, cache, watermark, given["now"], has_ttl=self._has_ttl)
+            context = KeyedContext(values, watcher, stores, cache, watermark, given["now"], has_ttl=self._has_ttl)
 
-        self._handle(given["events"], context, chain, cache)
+        handled = self._handle(given["events"], context, chain, cache)
+        if self._states:
+            named_states.end_call(self._states, given, cache)
 
         reply = {**chain.reply(), "sides": context._sides, "accumulated": context._added}
         if is_keyed:
+            context._end_call()
             reply["states"] = _saved(cache, given, self._plan, function)
             reply["timers"] = context._timers
+            if handled is not None:
+                reply["handled"] = handled
         return reply
 
-    def _handle(self, events: Iterable[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> None:
+    def _handle(self, events: Iterable[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> int | None:
+        """Returns the number of handled events, if a timer has changed what fires next."""
         push, attributes = chain.push, context.__dict__
         on_record = self._handlers.get(None)
         values = self._plan.values
@@ -78,6 +90,10 @@ class Process:
                 context._place, record, context.timestamp, cause = event
                 handler = self._handlers.get(cause)
                 context._is_broadcast = cause == "broadcast"
+                if cause in _CLOCKS:
+                    if event[2] >= context._stop_at:
+                        return chain.origin
+                    context._firing = event
 
             if handler is None:
                 continue
@@ -112,9 +128,11 @@ class Process:
                 _blame_event(error, function, cause, record, context)
                 raise
 
+        return None
+
 
 def _blame_event(error: Exception, function: User, cause: str | None, record: Any, context: KeyedContext) -> None:
-    if cause in ("event", "processing"):
+    if cause in _CLOCKS:
         blame(error, function, "key of the timer", context.key)
     elif cause != "end":
         blame(error, function, "record", record)
@@ -206,6 +224,21 @@ def running(plan: Plan, function: User) -> Function:
         return {**chain.reply(), "states": _saved(cache, given, plan, function)}
 
     return call
+
+
+def warn_of_overlaps(plan: dict[str, Any], operator: str | None) -> None:
+    """Warns if these windows make a fold without ``merge`` slow. The response to a deployment shows such lines."""
+    sliding = plan.get("sliding")
+    if sliding is None or not 0 < sliding["slideMs"] * _SLOW_OVERLAPS_MIN <= sliding["sizeMs"]:
+        return
+
+    fold = "a fold" if operator is None else f"the fold {operator!r}"
+    print(
+        f"millrace warning: {fold} adds each record to {sliding['sizeMs'] // sliding['slideMs']} sliding windows, which is "
+        "slow. Pass `merge`, a function that joins two states, so that each record is folded once",
+        file=sys.stderr,
+        flush=True,
+    )
 
 
 def folded(function: User, kept: Sequence[Any], values: Values | None, watcher: Watcher, is_used: bool = True) -> Any:

@@ -464,6 +464,8 @@ class WindowedStream(Generic[K, T]):
         windows keep their records until then, unless ``merge`` can join two states.
         """
         values = self._keyed._plan.values
+        if merge is None:
+            operators.warn_of_overlaps(self._how["windows"], about.get("name") or about.get("uid"))
         merge = None if merge is None else returning(merge, values)
         return self._folded(returning(function, values), merge, about, is_extreme=False)
 
