@@ -14,6 +14,9 @@ import { jsonValues } from "./values.js";
 /** @typedef {import("./calls.js").Wrapped} Wrapped */
 /** @typedef {{ parsed: unknown, hasTags: boolean, text(): string }} Input */
 
+/** The optional parts of `sdk/core/PROTOCOL.md` that this SDK implements. */
+const TAKEN_OFFERS = ["collections", "timerBatches"];
+
 /** For callers that have no services. @type {Host} */
 const NO_HOST = {
   request() {
@@ -51,7 +54,7 @@ export function application(describe) {
     /** @param {string} context @param {Host} host */
     build: (context, host = NO_HOST) =>
       guarded(() => {
-        const { args: given, parallelism, hasExactValues = false, edition, takesLines } = JSON.parse(context);
+        const { args: given, parallelism, hasExactValues = false, edition, takesLines, offers } = JSON.parse(context);
         if (!takesLines) throw new Error("this SDK needs a newer `millrace`: use the one that the SDK came from");
 
         const values = hasExactValues ? exactValues(edition, host.isTest) : jsonValues(edition);
@@ -61,7 +64,8 @@ export function application(describe) {
           instance.chains.clear();
           const chain = env.plan.register((input, call) => chainOf(input, values, call, false).run(input.records));
           const plan = { name: env.plan.name, args: [...args.asked], steps: env.plan.steps, operators: env.operators };
-          return JSON.stringify({ ...plan, chain, hasExactValues, tagsLongIntegers: hasExactValues });
+          const takes = offers?.filter((/** @type {string} */ offer) => TAKEN_OFFERS.includes(offer));
+          return JSON.stringify({ ...plan, chain, takes, hasExactValues, tagsLongIntegers: hasExactValues });
         });
       }),
 

@@ -5,6 +5,7 @@ import { chainOf } from "./chains.js";
 import { Batch, Context, KeyedContext } from "./contexts.js";
 import { Entries, keyOf } from "./entries.js";
 import { blameHere, shown } from "./failures.js";
+import { NamedStates } from "./named-states.js";
 import { after, awaited, inOrder, isPromise } from "./promises.js";
 import { resultCheck } from "./results.js";
 import { IdleStateCheck, checkedFold, checkedHandlers } from "./shared-states.js";
@@ -71,7 +72,6 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
   const { does, states = [], hasTtl = false } = operator;
   const { edition, isShared } = values;
   const blame = blameHere();
-  const stateIds = states.map(({ name, kind }) => `${kind} ${name}`);
   const ContextClass = does === "process" ? Context : KeyedContext;
   const [ofFirst, ofSecond, ofTimer, ofEnd] = [first, second, onTimer, onEnd].map((given) => resultCheck(given, edition));
   /** By the cause of an event. @type {Record<string, (result: unknown) => void>} */
@@ -91,11 +91,16 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
 
     const batch = new Batch(values, call, chain);
     batch.listCheck = listCheck;
-    batch.stateIds = stateIds;
-    batch.handles = given.states;
     batch.watermark = given.watermark === "end" ? Infinity : given.watermark;
     batch.now = given.now;
+    if (states.length > 0) {
+      // Operators without a cache of their own share the number 0.
+      batch.named = given.cache ? (entries.named ??= new NamedStates(states, values)) : new NamedStates(states, values);
+      batch.named.beginCall(given, call, list, () => batch.index + 1);
+    }
 
+    /** @type {any[][]} */
+    const rows = call.thaw(given.events);
     /** @type {string | undefined} */
     let cause;
     /** @type {unknown} */
@@ -107,7 +112,7 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       const entry = event[0] === null ? undefined : list[event[0]];
       cause = event.length > 3 ? event[3] : undefined;
       stateBefore = entry?.state;
-      if (hasTtl) snapshot = entry && entries.snapshot(entry);
+      if (hasTtl) snapshot = entry && used[event[0]] ? entries.snapshot(entry) : undefined;
       batch.place = event[0];
       batch.entry = entry;
       batch.usesState = false;
@@ -117,12 +122,16 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       const context = new ContextClass(batch, event[2]);
       if (cause === undefined) return onFirst(event[1], context);
       if (cause === "end") return onEnd(context);
-      return isTimer(cause) ? onTimer(context, cause) : onSecond(event[1], context);
+      if (cause !== "event" && cause !== "processing") return onSecond(event[1], context);
+
+      batch.firing = /** @type {Batch["firing"]} */ (event);
+      return onTimer(context, cause);
     };
 
     const finish = (/** @type {unknown} */ result) => {
       if (result !== undefined) resultChecks[cause ?? "first"](result);
       batch.endRecord();
+      if (batch.firing && rows[batch.index]?.[2] >= batch.stopAt) rows.length = batch.handled = batch.index;
 
       const entry = batch.entry;
       if (!entry || !batch.usesState) return;
@@ -138,7 +147,8 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       return blame(error, cause === "end" ? "key" : "key of the timer", keyOf(batch.entry));
     };
 
-    return after(inOrder(call.thaw(given.events), call, start, finish, blamed), call, () => {
+    return after(inOrder(rows, call, start, finish, blamed), call, () => {
+      batch.named?.endCall(given.save);
       if (does !== "processKeyed") return batch.reply();
       if (chain.checks) entries.checkStates(given.events);
       return batch.reply(entries.endCall(given.save, given.keep));

@@ -62,7 +62,7 @@ export class Link {
 class StepFailure extends Failure {}
 
 /**
- * Returns the chain of a call. Chains are reused, because each timer is a call of its own. The plan bounds their number.
+ * Returns the chain of a call. Chains are reused, because a call may have only one event. The plan bounds their number.
  * @param {Request} request @param {Values} values @param {Call} call
  * @param {boolean} isEmitted Whether the records come from an operator, so that the bridge lacks their text.
  */

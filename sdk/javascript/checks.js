@@ -2,7 +2,7 @@
 
 import { Failure } from "./failures.js";
 import { decodeChecked } from "./shapes.js";
-import { sorted } from "./states.js";
+import { sorted } from "./stores.js";
 import { thawWith } from "./tags.js";
 
 /** A reply that is JSON already. */

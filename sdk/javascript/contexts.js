@@ -1,6 +1,7 @@
 // The contexts of functions. Each record has its own, so that a use after its function has ended is noticed.
 
 import { keyOf } from "./entries.js";
+import { positionOf } from "./named-states.js";
 import { partialCopy } from "./partial-copy.js";
 import { shown } from "./failures.js";
 import { StoredList, StoredMap } from "./states.js";
@@ -16,7 +17,7 @@ export class Batch {
   emitted = { from: [], records: [], times: [] };
   /** @type {[from: number, tag: string, record: unknown][]} */
   sides = [];
-  /** The named states that the current record uses. @type {Map<string, StoredList | StoredMap> | undefined} */
+  /** The named states that the current record uses. @type {(StoredList | StoredMap)[] | undefined} */
   views;
   /** @type {Map<string, [string, string, number, number]> | undefined} */
   accumulated;
@@ -28,12 +29,16 @@ export class Batch {
   usesState = false;
   /** Whether the current record comes from a broadcast stream. */
   isBroadcast = false;
-  /** The kinds and names of the named states. @type {string[] | undefined} */
-  stateIds;
-  /** Their handles, for requests. @type {unknown[] | undefined} */
-  handles;
+  /** @type {import("./named-states.js").NamedStates | undefined} */
+  named;
   /** @type {[number, string, number, boolean][]} */
   timers = [];
+  /** The current event, if this call is for timers. @type {[number, null, number, string] | undefined} */
+  firing;
+  /** The call has to end before a timer at this time, because a handler has changed what fires from then on. */
+  stopAt = Infinity;
+  /** The number of handled events, if the call has ended early. @type {number | undefined} */
+  handled;
   /** @type {number | null} */
   watermark = null;
   now = 0;
@@ -51,8 +56,9 @@ export class Batch {
   }
 
   endRecord() {
-    if (this.views) {
-      for (const view of this.views.values()) view.end();
+    const { views } = this;
+    if (views) {
+      for (let at = 0; at < views.length; at++) views[at].end();
       this.views = undefined;
     }
     this.current = undefined;
@@ -73,7 +79,8 @@ export class Batch {
   /** Passes the emitted records through the chain, and returns the reply. @param {unknown[]} [states] */
   reply(states) {
     const accumulated = this.accumulated && [...this.accumulated.values()];
-    return this.chain.runEmitted(this.emitted, { sides: this.sides, timers: this.timers, accumulated, states });
+    const { sides, timers, handled } = this;
+    return this.chain.runEmitted(this.emitted, { sides, timers, handled, accumulated, states });
   }
 
   /** Returns the key and state of a context's record. @param {Context} context */
@@ -85,8 +92,13 @@ export class Batch {
 
   /** @param {Context} context @param {unknown} at @param {unknown} clock @param {boolean} isSet */
   changeTimer(context, at, clock, isSet) {
-    this.entryOf(context);
-    this.timers.push([this.place, isProcessingTime(clock) ? "processing" : "event", timeMs(at), isSet]);
+    if (this.current !== context || !this.entry) this.entryOf(context);
+    const name = clock !== "event" && isProcessingTime(clock) ? "processing" : "event";
+    const time = timeMs(at);
+    this.timers.push([this.place, name, time, isSet]);
+
+    const { firing } = this;
+    if (firing && name === firing[3] && (isSet || time > firing[2]) && time < this.stopAt) this.stopAt = time;
   }
 
   /** Returns itself, if the context's function has not ended. @param {Context} context */
@@ -210,23 +222,21 @@ export class KeyedContext extends Context {
 
   /** @param {import("./states.js").State} state */
   use(state) {
-    const batch = this.batch.of(this);
-    const id = `${state?.kind} ${state?.name}`;
-    const position = batch.stateIds?.lastIndexOf(id) ?? -1;
-    if (position < 0) throw new TypeError(`the state ${shown(state?.name)} is not among the \`states\` of this operator`);
-    batch.views ??= new Map();
-    let view = batch.views.get(id);
-    if (!view) {
-      const hasKey = state.kind === "map" || state.kind === "list";
-      const place = JSON.stringify([batch.handles?.[position], hasKey ? batch.entryOf(this).text : null]).slice(1, -1);
-      /** @type {import("./states.js").Ask} */
-      const ask = (operation, ...texts) => batch.of(this).host.request(`{"${operation}":[${[place, ...texts].join(",")}]}`);
-      const readOnly = state.kind === "broadcast" && !batch.isBroadcast ? state.name : undefined;
-      const isMap = state.kind === "map" || state.kind === "broadcast";
-      const observe = (/** @type {unknown[]} */ items) => batch.listCheck?.observe(state.name, items);
-      view = isMap ? new StoredMap(batch.values, ask, readOnly) : new StoredList(batch.values, ask, observe);
-      batch.views.set(id, view);
-    }
+    const batch = this.batch.current === this ? this.batch : this.batch.of(this);
+    const { named, views } = batch;
+    // A function may also describe the state anew.
+    let position = named ? named.states.indexOf(state) : -1;
+    if (position < 0) position = positionOf(state, named?.states ?? []);
+
+    const { store, isMap, hasKeys } = /** @type {import("./named-states.js").NamedStates} */ (named).declared[position];
+    for (let at = 0; views && at < views.length; at++) if (views[at].store === store) return views[at];
+
+    const key = hasKeys ? /** @type {string} */ ((batch.entry ?? batch.entryOf(this)).text) : null;
+    const view = isMap
+      ? new StoredMap(batch, this, store, key, hasKeys || batch.isBroadcast ? undefined : state.name)
+      : new StoredList(batch, this, store, key, state.name);
+    if (views) views.push(view);
+    else batch.views = [view];
     return view;
   }
 

@@ -25,6 +25,8 @@ export class Entries {
   used = new Uint8Array(0);
   /** The positions of states that are too large to copy after each record. @type {Set<number> | undefined} */
   uncopied;
+  /** @type {import("./named-states.js").NamedStates | undefined} */
+  named;
 
   /** @param {import("./values.js").Values} values @param {import("./failures.js").Blame} blame */
   constructor(values, blame) {

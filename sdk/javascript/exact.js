@@ -154,6 +154,9 @@ function frozenView(view, how, depth) {
 
 /** @param {any} value @param {object} prototype @param {How} how @param {number} depth */
 function frozenInstance(value, prototype, how, depth) {
+  const registered = byPrototype.get(prototype);
+  if (registered && !registered.hasForm) return frozenClass(value, registered, how, depth);
+
   const inner = (/** @type {unknown} */ item) => frozen(item, how, depth);
   switch (prototype) {
     case Date.prototype:
@@ -172,17 +175,21 @@ function frozenInstance(value, prototype, how, depth) {
       return tag("bytes", toBase64(new Uint8Array(value)), true);
   }
   if (TYPED_NAMES.has(prototype)) return frozenView(value, how, depth);
-  const registered = byPrototype.get(prototype);
-  if (registered) {
-    const encoded = inner(registered.encode(value));
-    if (typeof value.toJSON !== "function") return tag("class", encoded, registered.name);
-    return tag("class", frozen(value.toJSON(), { isKey: how.isKey }, depth), registered.name, encoded);
-  }
+  if (registered) return frozenClass(value, registered, how, depth);
   // Only its own bytes are kept: in Node.js, unrelated Buffers share their memory.
   if (isBuffer(value)) return bufferTag(value);
   if (typeof value.then === "function") throw new TypeError("a promise cannot be part of a value: await it first");
   const name = value.constructor?.name || "a class";
   throw new TypeError(`an instance of ${name} cannot be a record, a key or a state: convert it, or call registerClass() for it`);
+}
+
+/** @param {any} value @param {import("./classes.js").Registered} registered @param {How} how @param {number} depth */
+function frozenClass(value, { name, encode }, how, depth) {
+  const fields = encode(value);
+  // The limit on values also limits the depth. In a state, each object has to be noted.
+  const encoded = (how.isState ? undefined : copyPlain(fields, DEPTH_MAX - depth)) ?? frozen(fields, how, depth);
+  if (typeof value.toJSON !== "function") return { [MARKER]: ["class", encoded, name] };
+  return tag("class", frozen(value.toJSON(), { isKey: how.isKey }, depth), name, encoded);
 }
 
 /** @param {any} value @param {boolean} hasPrototype @param {How} how @param {number} depth */

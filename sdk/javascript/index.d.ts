@@ -358,7 +358,7 @@ export const states: {
 
 /**
  * Like a `Map`, but keys are compared by value, and entries are in the order of their keys' JSON. A value may be changed in
- * place until the function ends. `size` and loops read the whole map.
+ * place until the function ends. Loops read the whole map, and so does `size` with a `ttl`.
  */
 export interface StoredMap<K, V> extends Iterable<[K, V]> {
   readonly size: number;
@@ -374,7 +374,10 @@ export interface StoredMap<K, V> extends Iterable<[K, V]> {
   forEach(see: (value: V, key: K) => void): void;
 }
 
-/** A list whose elements are copies: to change one, `replace` the list. `length` and loops read the whole list. */
+/**
+ * A list whose elements are copies: to change one, `replace` the list. Loops read the whole list, and so does `length` with
+ * a `ttl`.
+ */
 export interface StoredList<V> extends Iterable<V> {
   readonly length: number;
   readonly isEmpty: boolean;

@@ -139,7 +139,7 @@ export function checkedHandlers(functions, { findsSharing }) {
     const { batch } = context;
     if (!batch.entry) return handle(record, context);
 
-    const stored = () => [batch.entry.state, ...Array.from(batch.views?.values() ?? [], (view) => view.pendingValues()).flat()];
+    const stored = () => [batch.entry.state, ...Array.from(batch.views ?? [], (view) => view.pendingValues()).flat()];
     return check.around(batch.entry.state, () => handle(record, context), stored);
   });
 }

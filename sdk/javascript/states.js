@@ -2,11 +2,15 @@
 
 import { SAMPLED_RECORDS, fingerprint } from "./observing.js";
 import { rememberOptions } from "./options.js";
-import { thawState } from "./tags.js";
+import { mayHaveTags, thawState } from "./tags.js";
 import { milliseconds } from "./windows.js";
 
 /** @typedef {{ name: string, kind: string, ttlMs: number | null }} State */
-/** @typedef {(operation: string, ...texts: string[]) => string} Ask Sends a request of `sdk/services/src/states.rs`. */
+/** @typedef {import("./stores.js").Key} Key */
+/** @typedef {import("./stores.js").Store} Store */
+/** @typedef {{ current: unknown, of(context: any): unknown, listCheck?: ListCheck }} Batch */
+
+const { parse, stringify } = JSON;
 
 /** Maximum number of items that are checked for lost changes, for each read of a list. */
 const OBSERVED_ITEMS_MAX = 100;
@@ -31,38 +35,8 @@ export const states = {
 
 rememberOptions(states, { map: 1, list: 1, broadcast: 1, operatorList: 1, unionList: 1 });
 
-/** Gives equal keys one text. @param {string} _ @param {any} value */
-export function sorted(_, value) {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).sort(([one], [another]) => (one < another ? -1 : 1)));
-}
-
-class Stored {
-  /** @param {import("./values.js").Values} values @param {Ask} ask */
-  constructor(values, ask) {
-    this.freeze = values;
-    this.ask = ask;
-  }
-
-  get isEmpty() {
-    return this.ask("isEmpty") === "true";
-  }
-
-  /** @param {unknown} value */
-  textOf(value) {
-    return JSON.stringify(this.freeze.state(value));
-  }
-
-  /** @param {Parameters<Ask>} request @returns {any[]} */
-  read(...request) {
-    return thawState(JSON.parse(this.ask(...request)));
-  }
-
-  /** Returns the objects that will be stored when the function ends. @returns {unknown[]} */
-  pendingValues() {
-    return [];
-  }
-}
+/** Returns the text of an entry or element. @param {import("./values.js").Values} values @param {unknown} value */
+const textOf = (values, value) => stringify(values.state(value));
 
 /** Warns, once for an operator, that a change to an item of a list state is lost. */
 export class ListCheck {
@@ -88,29 +62,36 @@ export class ListCheck {
   }
 }
 
-/** The list of the current key, or of the subtask. */
-export class StoredList extends Stored {
-  /** One for each read since the list was last cleared. @type {(() => void)[]} */
-  #checks = [];
-  #observe;
+// Each record gets new instances of the classes below. So they have neither private members nor a base class, which would
+// double that cost in QuickJS. A method calls `batch.of` only for its error, after the context's function has ended.
 
+/** The list of the current key, or of the subtask. */
+export class StoredList {
   /**
-   * @param {import("./values.js").Values} values @param {Ask} ask
-   * @param {(items: unknown[]) => (() => void) | undefined} observe
+   * @param {Batch} batch @param {unknown} context @param {Store | import("./cached-stores.js").CachedListStore} store
+   * @param {Key} key @param {string} name
    */
-  constructor(values, ask, observe) {
-    super(values, ask);
-    this.#observe = observe;
+  constructor(batch, context, store, key, name) {
+    this.batch = batch;
+    this.context = context;
+    this.store = store;
+    this.key = key;
+    this.name = name;
+    /** One for each read since the list was last cleared. @type {(() => void)[] | undefined} */
+    this.checks = undefined;
   }
 
   /** @param {unknown[]} values */
   push(...values) {
-    for (const value of values) this.ask("add", this.textOf(value));
+    const { store } = this;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    for (let at = 0; at < values.length; at++) store.add(this.key, stringify(store.values.state(values[at])));
   }
 
   clear() {
-    this.ask("clear");
-    this.#checks.length = 0;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    this.store.clear(this.key);
+    this.checks = undefined;
   }
 
   /** @param {Iterable<unknown>} values */
@@ -120,115 +101,163 @@ export class StoredList extends Stored {
     for (const value of all) this.push(value);
   }
 
+  /** @returns {any[]} */
   toArray() {
-    const items = this.read("elements");
-    const check = this.#observe(items);
-    if (check) this.#checks.push(check);
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    const items = thawState(parse(this.store.read(this.key)));
+    const check = this.batch.listCheck?.observe(this.name, items);
+    if (check) (this.checks ??= []).push(check);
     return items;
   }
 
   get length() {
-    return this.read("elements").length;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    return this.store.count(this.key);
+  }
+
+  get isEmpty() {
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    return this.store.isEmpty(this.key);
   }
 
   [Symbol.iterator]() {
     return this.toArray().values();
   }
 
+  /** Returns the objects that will be stored when the function ends. @returns {unknown[]} */
+  pendingValues() {
+    return [];
+  }
+
   /** Called when the function ends. */
   end() {
-    for (const check of this.#checks) check();
+    if (this.checks) for (const check of this.checks) check();
   }
 }
 
+/** @typedef {{ name: string, stored: string, value: unknown }} Lent An object that the function holds, and its stored text. */
+
 /** The map of the current key, or a broadcast state. */
-export class StoredMap extends Stored {
-  /** The objects that the function holds, by the texts of their keys. @type {Map<string, { stored: string, value: unknown }>} */
-  #lent = new Map();
-  #readOnly;
-
-  /** @param {import("./values.js").Values} values @param {Ask} ask @param {string} [readOnly] Its name, if it is. */
-  constructor(values, ask, readOnly) {
-    super(values, ask);
-    this.#readOnly = readOnly;
-  }
-
-  /** @param {unknown} key */
-  #keyText(key) {
-    return typeof key === "string" ? JSON.stringify(key) : JSON.stringify(this.freeze.key(key), sorted);
-  }
-
-  /** @param {Parameters<Ask>} request */
-  #change(...request) {
-    if (this.#readOnly !== undefined) {
-      throw new TypeError(`the broadcast state '${this.#readOnly}' can be changed only by the function of the broadcast stream`);
-    }
-    this.ask(...request);
-  }
-
-  /** @param {string} key @param {unknown} value */
-  #lend(key, value) {
-    if (typeof value !== "object" || value === null) return value;
-    if (!this.#lent.has(key)) this.#lent.set(key, { stored: this.textOf(value), value });
-    return this.#lent.get(key)?.value;
+export class StoredMap {
+  /**
+   * @param {Batch} batch @param {unknown} context @param {Store | import("./cached-stores.js").CachedMapStore} store
+   * @param {Key} key @param {string | undefined} readOnly Its name, if it is.
+   */
+  constructor(batch, context, store, key, readOnly) {
+    this.batch = batch;
+    this.context = context;
+    this.store = store;
+    this.key = key;
+    this.readOnly = readOnly;
+    /** By the texts of their keys. @type {Map<string, Lent> | undefined} */
+    this.lent = undefined;
   }
 
   /** @param {unknown} key */
   get(key) {
-    const text = this.#keyText(key);
-    return this.#lent.get(text)?.value ?? this.#lend(text, this.read("get", text)[0]);
+    const { store } = this;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    const lent = this.lent?.get(name);
+    if (lent) return lent.value;
+
+    const text = store.get(this.key, name);
+    if (text === undefined) return undefined;
+    const parsed = parse(text);
+    if (typeof parsed !== "object" || parsed === null) return parsed;
+
+    const hasTags = mayHaveTags(text);
+    const value = hasTags ? thawState(parsed) : parsed;
+    if (typeof value !== "object" || value === null) return value;
+
+    // An unchanged value may have another text now, if its class has changed or another language has written it.
+    const stored = hasTags || this.readOnly !== undefined ? textOf(store.values, value) : text;
+    (this.lent ??= new Map()).set(name, { name, stored, value });
+    return value;
   }
 
   /** @param {unknown} key */
   has(key) {
-    return this.ask("get", this.#keyText(key)) !== "[]";
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    return this.store.get(this.key, typeof key === "string" ? stringify(key) : this.store.nameOf(key)) !== undefined;
   }
 
   /** @param {unknown} key @param {unknown} value */
   set(key, value) {
-    const [text, stored] = [this.#keyText(key), this.textOf(value)];
-    this.#change("put", text, stored);
-    if (typeof value === "object" && value !== null) this.#lent.set(text, { stored, value });
-    else this.#lent.delete(text);
+    const { store } = this;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    // The quotient is 1 for finite numbers other than 0 and -0.
+    const isJson = typeof value === "number" ? value / value === 1 : typeof value === "string";
+    const stored = stringify(isJson ? value : store.values.state(value));
+    if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
+
+    store.put(this.key, name, stored);
+    if (typeof value === "object" && value !== null) (this.lent ??= new Map()).set(name, { name, stored, value });
+    else this.lent?.delete(name);
     return this;
   }
 
   /** @param {unknown} key */
   delete(key) {
-    const [text, had] = [this.#keyText(key), this.has(key)];
-    this.#change("remove", text);
-    this.#lent.delete(text);
+    const { store } = this;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
+
+    const had = store.get(this.key, name) !== undefined;
+    store.remove(this.key, name);
+    this.lent?.delete(name);
     return had;
   }
 
   clear() {
-    this.#change("clear");
-    this.#lent.clear();
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
+
+    this.store.clear(this.key);
+    this.lent = undefined;
   }
 
   get size() {
-    return JSON.parse(this.ask("entries")).length;
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    return this.store.count(this.key);
+  }
+
+  get isEmpty() {
+    if (this.batch.current !== this.context) this.batch.of(this.context);
+    return this.store.isEmpty(this.key);
   }
 
   entries() {
-    return this.read("entries")
-      .map(([key, value]) => [key, this.#lend(this.#keyText(key), value)])
-      .values();
+    const { store } = this;
+    const pairs = pairsOf(this);
+    for (let at = 0; at < pairs.length; at++) {
+      const pair = pairs[at];
+      const value = pair[1];
+      if (typeof value !== "object" || value === null) continue;
+
+      const name = typeof pair[0] === "string" ? stringify(pair[0]) : store.nameOf(pair[0]);
+      const lent = (this.lent ??= new Map()).get(name);
+      if (lent) pair[1] = lent.value;
+      else this.lent.set(name, { name, stored: textOf(store.values, value), value });
+    }
+    return pairs.values();
   }
 
   keys() {
-    return this.read("entries")
-      .map(([key]) => key)
+    return pairsOf(this)
+      .map((pair) => pair[0])
       .values();
   }
 
   values() {
-    return Array.from(this, ([, value]) => value).values();
+    return Array.from(this.entries(), (pair) => pair[1]).values();
   }
 
   /** @param {(value: unknown, key: unknown) => void} see */
   forEach(see) {
-    for (const [key, value] of this) see(value, key);
+    for (const pair of this.entries()) see(pair[1], pair[0]);
   }
 
   [Symbol.iterator]() {
@@ -236,15 +265,31 @@ export class StoredMap extends Stored {
   }
 
   pendingValues() {
-    return Array.from(this.#lent.values(), ({ value }) => value);
+    return Array.from(this.lent?.values() ?? [], ({ value }) => value);
   }
 
   /** Stores the values that were changed in place. */
   end() {
-    for (const [key, { stored, value }] of this.#lent) {
-      const text = this.textOf(value);
-      if (text !== stored) this.#change("put", key, text);
-    }
-    this.#lent.clear();
+    if (this.lent) this.lent.forEach(storeIfChanged, this);
   }
+}
+
+/** @this {StoredMap} @param {Lent} lent */
+function storeIfChanged({ name, stored, value }) {
+  const text = stringify(this.store.values.state(value));
+  if (text === stored) return;
+
+  if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
+  this.store.put(this.key, name, text);
+}
+
+/** Returns new copies of all entries. @param {StoredMap} map @returns {[unknown, unknown][]} */
+function pairsOf({ batch, context, store, key }) {
+  batch.of(context);
+  return thawState(parse(store.read(key)));
+}
+
+/** @param {string} name */
+function refusedChange(name) {
+  return new TypeError(`the broadcast state '${name}' can be changed only by the function of the broadcast stream`);
 }

@@ -10,7 +10,7 @@ import { returning } from "./results.js";
 import { answering } from "./sql.js";
 import { thawedCopy } from "./tags.js";
 import { triggering } from "./trigger-calls.js";
-import { distance, milliseconds, timeMs } from "./windows.js";
+import { distance, milliseconds, timeMs, warnOfOverlaps } from "./windows.js";
 
 /** @typedef {import("./calls.js").User} User */
 /** @typedef {Record<string, any>} Options */
@@ -356,7 +356,10 @@ class WindowedStream {
   /** @param {User} function_ @param {Options} [options] */
   fold(function_, options) {
     const { values } = this.keyed.stream.plan;
-    return this.#folded(returning(function_, "fold", values), checkedOptions(options, values, FOLD_ADVICE));
+    const fold = returning(function_, "fold", values);
+    const checked = checkedOptions(options, values, FOLD_ADVICE);
+    if (!checked?.merge) warnOfOverlaps(this.how.windows, checked?.name ?? checked?.uid);
+    return this.#folded(fold, checked);
   }
 
   /** @param {User} function_ @param {Options} [about] */

@@ -58,6 +58,24 @@ function counted(records) {
   throw new TypeError(`a count of records has to be a positive integer, but is ${shown(records)}`);
 }
 
+/** From this number of windows for each record, a fold should have a `merge`. */
+const SLOW_OVERLAPS_MIN = 10;
+
+/**
+ * Warns if some windows make a fold without `merge` slow. The response to a deployment shows such lines.
+ * @param {{ sliding?: { sizeMs: number, slideMs: number } }} plan @param {string | undefined} operator
+ */
+export function warnOfOverlaps({ sliding }, operator) {
+  const overlaps = sliding?.slideMs ? Math.floor(sliding.sizeMs / sliding.slideMs) : 0;
+  if (overlaps < SLOW_OVERLAPS_MIN) return;
+
+  const fold = operator === undefined ? "a fold" : `the fold '${operator}'`;
+  console.warn(
+    `millrace warning: ${fold} adds each record to ${overlaps} sliding windows, which is slow. ` +
+      "Pass `merge`, a function that joins two states, so that each record is folded once",
+  );
+}
+
 export const triggers = {
   count: (/** @type {number} */ records, { purge = false } = {}) => ({
     fires: { count: counted(records) },
