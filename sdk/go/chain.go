@@ -82,6 +82,8 @@ type chain struct {
 	untimed int
 	// uncountedBytes is what the core has to add to the size of the operator's cache.
 	uncountedBytes int
+	// handled is the number of events after which the call has ended early, or 0.
+	handled int
 }
 
 func newChain(functions *registry, steps []byte) *chain {
@@ -104,7 +106,7 @@ func emptied(column []byte) []byte {
 func (c *chain) begin(checks bool) {
 	c.functions.isTest = checks
 	c.from, c.records, c.times, c.keys = emptied(c.from), emptied(c.records), emptied(c.times), emptied(c.keys)
-	c.at, c.input, c.untimed = beforeChain, -1, 0
+	c.at, c.input, c.untimed, c.handled = beforeChain, -1, 0, 0
 	c.latest, c.hasTime, c.hasLatest = math.MinInt64, false, false
 }
 
@@ -152,7 +154,7 @@ type column struct {
 
 func (c *chain) reply(more ...column) []byte {
 	columns := slices.Concat([]column{{"from", c.from}, {"times", c.times}, {"keys", c.keys}}, more)
-	size := len(`{"latest":-9223372036854775808,"namedBytes":4294967295}`) + len(c.records)
+	size := len(`{"latest":-9223372036854775808,"namedBytes":4294967295,"handled":1024}`) + len(c.records)
 	for _, column := range columns {
 		size += len(`"":[],`) + len(column.name) + len(column.items)
 	}
@@ -166,6 +168,9 @@ func (c *chain) reply(more ...column) []byte {
 	}
 	if c.uncountedBytes > 0 {
 		out = append(writeInt(append(out, `"namedBytes":`...), c.uncountedBytes), ',')
+	}
+	if c.handled > 0 {
+		out = append(writeInt(append(out, `"handled":`...), c.handled), ',')
 	}
 	if c.hasLatest {
 		out = writeInt64(append(out, `"latest":`...), c.latest)

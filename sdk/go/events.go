@@ -41,6 +41,10 @@ func (e *event) readFrom(events *items) bool {
 	return true
 }
 
+func (e *event) isTimer() bool {
+	return e.cause == string(EventTime) || e.cause == string(ProcessingTime)
+}
+
 // handlers are an operator's functions, by the cause of an event. Those of records get their texts.
 type handlers[K, S, U any] struct {
 	first, second func(record []byte, c *KeyedContext[K, S, U])
@@ -113,7 +117,12 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 	c.watermark, c.states = watermarkOf(call.watermark), o.named.scope(o.emitter.plan, call.states)
 
 	var e event
-	for e.readFrom(&call.inputs) {
+	for index := 0; e.readFrom(&call.inputs); index++ {
+		if e.isTimer() && !c.firing.begin(Clock(e.cause), readInt64(e.timestamp)) {
+			c.results.chain.handled = index
+			break
+		}
+
 		c.begin("record", e.record, e.timestamp)
 		if c.states.isBroadcast = e.cause == broadcastCause; c.states.isBroadcast {
 			o.broadcast(e.record, &c.Context)

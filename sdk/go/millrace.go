@@ -8,7 +8,11 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 )
+
+// timerBatches is the optional part of sdk/core/PROTOCOL.md that this SDK implements.
+const timerBatches = "timerBatches"
 
 // Builder describes an application. It runs once for the graph and again in every instance, with the same arguments.
 // Neither the builder nor the operators' functions may keep anything in variables: an instance may be discarded at any
@@ -73,6 +77,7 @@ func (a *Application) Build(context []byte) (plan []byte, err error) {
 		Parallelism    int
 		HasExactValues bool
 		Edition        int
+		Offers         []string
 	}
 	if err := json.Unmarshal(context, &told); err != nil {
 		return nil, err
@@ -93,10 +98,14 @@ func (a *Application) Build(context []byte) (plan []byte, err error) {
 	if env.name != "" {
 		name = &env.name
 	}
-	return json.Marshal(map[string]any{
+	fields := map[string]any{
 		"name": name, "args": args.names(), "steps": env.plan.steps, "operators": env.operators,
 		"hasExactValues": told.HasExactValues, "chain": len(functions.all) - 1,
-	})
+	}
+	if slices.Contains(told.Offers, timerBatches) {
+		fields["takes"] = []string{timerBatches}
+	}
+	return json.Marshal(fields)
 }
 
 // Call calls a function of the plan with many records.

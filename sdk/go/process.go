@@ -30,6 +30,30 @@ type KeyedContext[K, S, U any] struct {
 	watermark int64
 	place     int
 	timers    []byte
+	firing    firing
+}
+
+// firing follows a call for timers. It has to end early if a handler changes which timers fire next.
+type firing struct {
+	// clock and at are those of the current timer. The clock is empty in other calls.
+	clock Clock
+	at    int64
+	// stopAt is the earliest time at which a change matters, if there is one.
+	stopAt  int64
+	hasStop bool
+}
+
+// begin moves on to the next timer, and reports whether it may still fire in this call.
+func (f *firing) begin(clock Clock, at int64) bool {
+	f.clock, f.at = clock, at
+	return !f.hasStop || at < f.stopAt
+}
+
+func (f *firing) noteChange(clock Clock, at int64, isSet bool) {
+	matters := clock == f.clock && (isSet || at > f.at)
+	if matters && (!f.hasStop || at < f.stopAt) {
+		f.stopAt, f.hasStop = at, true
+	}
 }
 
 // Watermark returns the operator's watermark, in milliseconds since 1970: records up to this time should have arrived.
@@ -52,6 +76,7 @@ func (c *KeyedContext[K, S, U]) changeTimer(at int64, clock Clock, isSet bool) {
 	row = appendString(append(row, ','), string(clock.checked()))
 	row = writeInt64(append(row, ','), at)
 	c.timers = append(strconv.AppendBool(append(row, ','), isSet), "],"...)
+	c.firing.noteChange(clock.checked(), at, isSet)
 }
 
 // KeyedFunction is a function with state and timers for each key: Flink's KeyedProcessFunction.

@@ -76,17 +76,24 @@ void mr_set_state(mr_context *context, mr_value state) {
   context->key->is_written = true;
 }
 
-static void timer(mr_context *context, int64_t at, mr_clock clock, const char *is_set) {
+static void timer(mr_context *context, int64_t at, mr_clock clock, bool is_set) {
   if (!has_key(context, "a timer")) return;
   const char *name = clock == MR_EVENT_TIME ? "event" : "processing";
   if (context->timers.length) mr_puts(&context->timers, ",");
   mr_puts(&context->timers, "[");
   if (context->function->kind != MR_CALL_TRIGGER) mr_putf(&context->timers, "%d,", context->place);
-  mr_putf(&context->timers, "\"%s\",%lld,%s]", name, (long long)at, is_set);
+  mr_putf(&context->timers, "\"%s\",%lld,%s]", name, (long long)at, is_set ? "true" : "false");
+
+  bool is_firing_clock = context->is_timer && (clock == MR_EVENT_TIME) == (context->clock == MR_EVENT_TIME);
+  bool matters = is_firing_clock && (is_set || at > mr_as_integer(context->timestamp));
+  if (matters && (!context->has_stop || at < context->stop_at)) {
+    context->has_stop = true;
+    context->stop_at = at;
+  }
 }
 
-void mr_set_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, "true"); }
-void mr_delete_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, "false"); }
+void mr_set_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, true); }
+void mr_delete_timer(mr_context *context, int64_t at, mr_clock clock) { timer(context, at, clock, false); }
 int64_t mr_watermark(const mr_context *context) { return context->watermark; }
 int64_t mr_now(const mr_context *context) { return context->now; }
 

@@ -45,6 +45,12 @@ struct mr_context {
   /* The answers that the function has got for the current record. */
   held *answers;
   mr_buffer timers;
+  /* Whether the current event is a timer, and its clock. */
+  bool is_timer;
+  mr_clock clock;
+  /* If set, the call has to end before a timer at `stop_at`, because a handler has changed what fires from then on. */
+  bool has_stop;
+  int64_t stop_at;
   int64_t watermark, now;
   accumulated accumulators[ACCUMULATORS_MAX];
   int accumulator_count;

@@ -3,6 +3,9 @@
 
 #include "context.h"
 
+/* The position of the timestamp in an event. */
+enum { EVENT_TIMESTAMP = 2 };
+
 int64_t mr_watermark_of(mr_value text) {
   if (mr_is_null(text)) return INT64_MIN;
   return *text.json == '"' ? INT64_MAX : mr_as_integer(text);
@@ -27,7 +30,8 @@ static void handle(mr_context *context, keyed *keys, mr_value event) {
   context->key = mr_is_null(place) ? NULL : &keys[context->place];
   context->is_broadcast = mr_is_text(cause, "broadcast");
   const char *state_before = context->key ? context->key->state.json : NULL;
-  bool is_timer = false, is_end = false;
+  bool is_end = false;
+  context->is_timer = false;
   if (mr_is_null(cause)) {
     function->is.process(context, record);
   } else if (context->is_broadcast || mr_is_text(cause, "second")) {
@@ -36,10 +40,11 @@ static void handle(mr_context *context, keyed *keys, mr_value event) {
     is_end = true;
     function->on_end(context);
   } else if (function->on_timer) {
-    is_timer = true;
-    function->on_timer(context, mr_is_text(cause, "event") ? MR_EVENT_TIME : MR_PROCESSING_TIME);
+    context->is_timer = true;
+    context->clock = mr_is_text(cause, "event") ? MR_EVENT_TIME : MR_PROCESSING_TIME;
+    function->on_timer(context, context->clock);
   }
-  if (mr_failure && is_timer) mr_blame("timer's key", context->key->key);
+  if (mr_failure && context->is_timer) mr_blame("timer's key", context->key->key);
   else if (mr_failure && !is_end) mr_blame("record", record);
   else if (mr_failure && context->key) mr_blame("key at the end of the input", context->key->key);
   if (context->key && context->key->state.json != state_before) own_state(context->key);
@@ -78,13 +83,19 @@ void mr_call_events(const mr_function *function, mr_value given, mr_buffer *out)
   }
   mr_mark mark = mr_memory_mark();
   mr_puts(out, "{\"outputs\":[");
-  for (const char *between = "["; !mr_failure && mr_next(&events, &item); between = ",[") {
-    mr_puts(out, between);
+  int handled = 0;
+  bool ends_early = false;
+  for (; !mr_failure && mr_next(&events, &item); handled++) {
+    ends_early = context.has_stop && mr_as_integer(mr_item(item, EVENT_TIMESTAMP)) >= context.stop_at;
+    if (ends_early) break;
+
+    mr_puts(out, handled ? ",[" : "[");
     handle(&context, keys, item);
     mr_release_since(&mark, NULL);
     mr_puts(out, "]");
   }
   mr_puts(out, "]");
+  if (ends_early) mr_putf(out, ",\"handled\":%d", handled);
   if (function->kind == MR_CALL_KEYED) put_changes(&context, keys, count);
   mr_put_accumulated(&context);
   mr_puts(out, "}");

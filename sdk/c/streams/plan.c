@@ -259,6 +259,15 @@ void mr_offer_operator_as(const char *name, mr_build_function build, mr_records 
   step_count = outer_count;
 }
 
+/* Returns whether the core offers an optional part of sdk/core/PROTOCOL.md. */
+static bool is_offered(const char *context, const char *part) {
+  mr_value offers = mr_member(mr_value_at(context), "offers"), offer;
+  while (mr_next(&offers, &offer)) {
+    if (mr_is_text(offer, part)) return true;
+  }
+  return false;
+}
+
 bool mr_build(const char *context, mr_buffer *out) {
   mr_buffer names = {0};
   mr_args args = {mr_member(mr_value_at(context), "args"), &names};
@@ -273,6 +282,7 @@ bool mr_build(const char *context, mr_buffer *out) {
   mr_puts(out, "],\"args\":[");
   mr_put(out, names.data ? names.data : "", names.length);
   mr_puts(out, "]");
+  if (is_offered(context, "timerBatches")) mr_puts(out, ",\"takes\":[\"timerBatches\"]");
   mr_put_member(out, "name", application_name);
   mr_puts(out, "}");
   free(names.data);

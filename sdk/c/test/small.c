@@ -23,6 +23,23 @@ static void give_up(mr_context *context, mr_clock clock) {
   mr_fail("not UTF-8: \xff");
 }
 
+enum { LAST_CHIME_MS = 120 };
+
+static void set_chimes(mr_context *context, mr_value record) {
+  (void)record;
+  for (int at = 10; at <= LAST_CHIME_MS; at += 10) mr_set_timer(context, at, MR_EVENT_TIME);
+}
+
+/* Collects the times of its timers. One deletes the next, and another sets one before the next. */
+static void chime(mr_context *context, mr_clock clock) {
+  int64_t at = 0;
+  mr_timestamp(context, &at);
+  mr_set_state(context, mr_with_item(mr_state(context), mr_integer(at)));
+  if (at == 40) mr_delete_timer(context, 50, clock);
+  if (at == 90) mr_set_timer(context, 95, clock);
+  if (at == LAST_CHIME_MS) mr_emit(context, mr_state(context));
+}
+
 /* Emits what the map was like before the record, and the key's state, which is taken from the map. */
 static void toggle(mr_context *context, mr_value record) {
   bool has_entry = mr_has_entry(context, "seen", record);
@@ -83,6 +100,7 @@ static mr_stream transformed(const char *name, mr_stream in) {
   if (!strcmp(name, "fold")) return mr_fold(keyed, add);
   if (!strcmp(name, "window")) return mr_fold_window(keyed, mr_end_of_input(), add);
   if (!strcmp(name, "timer")) return mr_process_keyed(keyed, set_timer, give_up, 0);
+  if (!strcmp(name, "chimes")) return mr_process_keyed(keyed, set_chimes, chime, 0);
   if (!strcmp(name, "no-key")) return mr_process(in, keep);
   if (!strcmp(name, "undeclared")) return mr_process_keyed(keyed, put, NULL, 0);
   if (!strcmp(name, "list-as-map")) return mr_list_state(mr_process_keyed(keyed, put, NULL, 0), "seen", 0);

@@ -97,6 +97,7 @@ static void check_small(void) {
   for (int batch = 0; batch < 2; batch++) {
     gives((mr_test){.args = "--case toggle", .lines = "1\n2\n1\n3", .batch = batch}, toggled);
   }
+  gives((mr_test){.args = "--case chimes", .lines = "1"}, "[10,20,30,40,60,70,80,90,95,100,110,120]\n");
   /* Extending a record changes neither another emission of it nor the next pair of a join. */
   gives((mr_test){.args = "--case reused", .lines = "[1]"}, "[1,[1]]\n[1,[1]]\n");
   gives((mr_test){.args = "--case rescale", .lines = "1\n2", .parallelism = 2}, "1\n2\n");

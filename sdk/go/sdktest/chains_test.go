@@ -221,6 +221,32 @@ func TestStatesAndTimersSurviveAFullCache(t *testing.T) {
 	}
 }
 
+func TestATimerMaySetAndDeleteTimersThatAreDue(t *testing.T) {
+	type context = millrace.KeyedContext[string, int, string]
+	chime := millrace.KeyedFunction[string, string, int, string]{
+		Record: func(_ string, c *context) {
+			for at := int64(10); at <= 120; at += 10 {
+				c.SetTimer(at, millrace.EventTime)
+			}
+		},
+		Timer: func(c *context, _ millrace.Clock) {
+			at, _ := c.Timestamp()
+			c.Emit(fmt.Sprint(at))
+			switch at {
+			case 40:
+				c.DeleteTimer(50, millrace.EventTime)
+			case 90:
+				c.SetTimer(95, millrace.EventTime)
+			}
+		},
+	}
+
+	rows := must(runLines(func(s lines) {
+		write(millrace.ProcessKeyed(millrace.KeyBySelf(s), chime), "rows")
+	}, millracetest.Options{Sinks: []string{"rows"}}, "a"))
+	expectRows(t, "times", []string{fmt.Sprint(rows)}, []string{"[10 20 30 40 60 70 80 90 95 100 110 120]"})
+}
+
 func TestChangingAMapThatTwoStatesShareIsAnError(t *testing.T) {
 	type state = map[string]map[string]int
 	run := func(edition int, keys ...string) ([]string, error) {

@@ -26,6 +26,9 @@ public final class Application {
         }
     }
 
+    /** The optional part of {@code sdk/core/PROTOCOL.md} that this SDK implements. */
+    private static final String TIMER_BATCHES = "timerBatches";
+
     /** Whether the edition is 2027 or later. */
     boolean isEdition2027;
 
@@ -65,6 +68,8 @@ public final class Application {
         isEdition2027 = context.get("edition") instanceof Long edition && edition >= 2027;
         plan = describe(null);
         Set<String> read = plan.argumentsRead == null ? arguments.keySet() : plan.argumentsRead;
+        boolean offersBatches =
+                context.get("offers") instanceof List<?> offers && offers.contains(TIMER_BATCHES);
         return ValueWriter.text(
                 Plan.fields(
                         "name",
@@ -77,6 +82,8 @@ public final class Application {
                         plan.operators.isEmpty() ? null : plan.operators,
                         "chain",
                         Plan.CHAIN,
+                        "takes",
+                        offersBatches ? List.of(TIMER_BATCHES) : null,
                         "hasExactValues",
                         true),
                 ValueWriter.Mode.PLAIN);

@@ -43,6 +43,12 @@ final class Scope implements TimerService {
     private long now;
     private final List<Object> timers = new ArrayList<>();
 
+    /**
+     * The call has to end before a timer at this time, because a handler has changed what fires
+     * from then on. Null if none has.
+     */
+    private Long stopAt;
+
     /** {@code step} is the kind of the operator's step. */
     Scope(Plan plan, String step) {
         services = plan.services;
@@ -63,15 +69,22 @@ final class Scope implements TimerService {
         now = (Long) header.get("now");
         states.begin((List<?>) header.get("states"));
         timers.clear();
+        stopAt = null;
 
         cache.addAll(batch.in);
         batch.fieldsBefore("events");
 
-        boolean hasEvents = false;
+        int handled = 0;
+        boolean endsEarly = false;
         try (Chain chain = new Chain(batch, header, true)) {
             while (batch.in.hasItem(']')) {
-                hasEvents = true;
                 readEvent(batch.in);
+                if (stopAt != null && timestamp >= stopAt) {
+                    endsEarly = true;
+                    break;
+                }
+
+                handled++;
                 batch.record = record;
                 chain.inputTime = timestamp == null ? Long.MIN_VALUE : timestamp;
                 handleEvent(function, handler);
@@ -81,8 +94,11 @@ final class Scope implements TimerService {
         }
 
         key = null;
-        if (hasEvents) {
+        if (handled > 0) {
             states.snapshot();
+        }
+        if (endsEarly) {
+            batch.field("handled").append(handled);
         }
         finishReply(header);
     }
@@ -157,6 +173,11 @@ final class Scope implements TimerService {
 
     private void timer(String clock, long time, boolean isSet) {
         timers.add(List.of((long) key.index, clock, time, isSet));
+
+        boolean matters = clock.equals(cause) && (isSet || time > timestamp);
+        if (matters && (stopAt == null || time < stopAt)) {
+            stopAt = time;
+        }
     }
 
     @Override

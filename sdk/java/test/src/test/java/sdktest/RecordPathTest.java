@@ -115,6 +115,26 @@ class RecordPathTest {
         }
     }
 
+    /** Sets twelve timers, of which one deletes the next, and another sets one before the next. */
+    private static final class Chiming extends KeyedProcessFunction<String, String, String> {
+        @Override
+        public void processElement(String line, Context context, Collector<String> out) {
+            for (long time = 10; time <= 120; time += 10) {
+                context.timerService().registerEventTimeTimer(time);
+            }
+        }
+
+        @Override
+        public void onTimer(long time, OnTimerContext context, Collector<String> out) {
+            out.collect("" + time);
+            if (time == 40) {
+                context.timerService().deleteEventTimeTimer(50);
+            } else if (time == 90) {
+                context.timerService().registerEventTimeTimer(95);
+            }
+        }
+    }
+
     static TestRun run(UnaryOperator<DataStream<String>> job, String... lines) {
         return TestRun.of(
                         args -> {
@@ -208,6 +228,13 @@ class RecordPathTest {
                 IntStream.range(0, 2 * keys).mapToObj(i -> "" + i % keys).toArray(String[]::new);
         List<String> rows = run(RecordPathTest::count, lines).edition(2027).rows("rows");
         assertEquals(keys, rows.stream().filter(row -> row.endsWith(":22:2")).count());
+    }
+
+    @Test
+    void aTimerMaySetAndDeleteTimersThatAreDue() {
+        TestRun run = run(lines -> lines.keyBy(line -> line).process(new Chiming()), "a");
+        assertEquals(
+                "10 20 30 40 60 70 80 90 95 100 110 120", String.join(" ", run.rows("rows")));
     }
 
     @Test
