@@ -31,6 +31,7 @@ class Setting:
     scale: int = 1
     is_quick: bool = False
     earlier: Path | None = None
+    features: tuple[str, ...] = ()
 
 
 def run(*command: Word, cwd: Path | None = None, env: dict[str, str] | None = None, text: str = "") -> float:

@@ -12,6 +12,7 @@ keeps a profile for each of 100,000 customers, and sums the lines of 300 groups 
   idle     memory and processor time of a job that waits for input
   tables   the delay from a POST to a materialized table, and the cost of 1 and 20 idle tables
   words    a word count, a keyed count and map state, which words.py describes
+  features one small job for each feature of the Python and JavaScript SDKs, which features.py describes
 
 An event's time is the difference between a large and a small input, and the median of the rounds. It is that of the whole
 process with a parallelism of 1, kernel included, without the compilers of Wasm and of the JVM. All rows are compared with
@@ -35,6 +36,7 @@ from http import HTTPStatus
 from pathlib import Path
 from statistics import median
 
+import features
 import words
 from clusters import Cluster
 from common import (
@@ -187,12 +189,19 @@ def measure_words(setting: Setting, projects: list[Project]) -> dict[str, float]
     return {}
 
 
+def measure_features(setting: Setting, projects: list[Project]) -> dict[str, float]:
+    languages = [project.language for project in projects if project.language in features.SOURCES]
+    features.print_table(setting, languages, [*(setting.features or features.FEATURES)])
+    return {}
+
+
 PARTS = {
     "start": measure_start,
     "records": measure_records,
     "idle": measure_idle,
     "tables": measure_tables,
     "words": measure_words,
+    "features": measure_features,
 }
 
 
@@ -208,16 +217,24 @@ def main() -> None:
     parser.add_argument("--part", action="append", choices=[*PARTS, "all"])
     parser.add_argument("--only", action="append", choices=SOURCES, help="a language")
     parser.add_argument("--job", action="append", choices=JOBS, help="records: a job")
+    parser.add_argument("--feature", action="append", choices=features.FEATURES, help="features: a case")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=int, default=1, help="multiplies the large inputs")
     parser.add_argument("--port", type=int, default=0, help="the first of nine ports; by default, any free ones")
     parser.add_argument("--quick", action="store_true", help="records: leaves out the loop as one operator, and on the JVM")
-    parser.add_argument("--against", type=lambda path: Path(path).resolve(), help="records, words: another release")
+    parser.add_argument("--against", type=lambda path: Path(path).resolve(), help="records, words, features: another release")
     options = parser.parse_args()
     ratios: dict[str, float] = {}
     with tempfile.TemporaryDirectory() as folder:
         setting = Setting(
-            options.binary.resolve(), Path(folder), options.port, options.rounds, options.scale, options.quick, options.against
+            options.binary.resolve(),
+            Path(folder),
+            options.port,
+            options.rounds,
+            options.scale,
+            options.quick,
+            options.against,
+            tuple(options.feature or ()),
         )
         for name, measure in PARTS.items():
             if {name, "all"} & set(options.part or ["records"]):
