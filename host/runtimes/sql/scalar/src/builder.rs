@@ -90,8 +90,26 @@ impl Builder {
     /// Makes some rows integers, and returns them for the caller to set.
     #[inline]
     pub fn ints_mut(&mut self, rows: Range<usize>) -> &mut [i64] {
-        self.tags[rows.clone()].fill(Tag::Int);
+        self.words_mut(rows, Tag::Int)
+    }
+
+    /// Gives some rows a tag, and returns their words for the caller to set.
+    #[inline]
+    pub fn words_mut(&mut self, rows: Range<usize>, tag: Tag) -> &mut [i64] {
+        self.tags[rows.clone()].fill(tag);
         &mut self.words[rows]
+    }
+
+    /// Sets the rows from `first` on to strings that lie back to back. `bounds` has the start of each, and the last one's end.
+    pub fn set_texts(&mut self, first: usize, bounds: &[u32], text: &[u8]) {
+        let [start, ends @ .., end] = bounds else { return };
+        let count = ends.len() + 1;
+        let own_start = self.text.len();
+        self.text.extend_from_slice(&text[*start as usize..*end as usize]);
+
+        for (word, pair) in self.words_mut(first..first + count, Tag::Text).iter_mut().zip(bounds.windows(2)) {
+            *word = text_word(own_start + (pair[0] - start) as usize, (pair[1] - pair[0]) as usize);
+        }
     }
 
     /// [`Self::finish`] checks that the bytes are UTF-8.
@@ -163,9 +181,7 @@ impl Builder {
         match value {
             Value::Null => self.tags[row] = Tag::Null,
             Value::Float(number) => self.set_word(row, Tag::Float, number.to_bits() as i64),
-            Value::Str(text) if text.len() <= COPIED_BYTES_MAX => {
-                self.set_text(row, Span::new(&text.parent().as_bytes()[text.range().start..], text.len()));
-            }
+            Value::Str(text) if text.len() <= COPIED_BYTES_MAX => self.set_text(row, Span::of_text(text)),
             _ => {
                 self.set_word(row, Tag::Other, self.others.len() as i64);
                 self.others.push(value.clone());

@@ -11,7 +11,7 @@ pub use millrace_formats::json::Json;
 use millrace_formats::json::Reader;
 
 use crate::limits::ELEMENTS_MAX;
-use crate::numerals::Numeral;
+use crate::numerals::{Numeral, all_digits};
 
 const DEPTH_MAX: usize = 256;
 const WHITE_SPACE: [char; 4] = [' ', '\t', '\r', '\n'];
@@ -38,6 +38,16 @@ pub fn parse_start(text: &str) -> Result<Option<(Json<'_>, &str)>, String> {
     Ok(is_delimited.then_some((document, rest)))
 }
 
+/// Like [`parse`], for a value that is known to be valid. The most common ones need no reader.
+#[inline]
+pub fn parse_valid(text: &str) -> Result<Option<Json<'_>>, String> {
+    match text.as_bytes() {
+        [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Ok(Some(Json::String(text[1..=inner.len()].into()))),
+        [b'-' | b'0'..=b'9', ..] => Ok(Some(Json::Number(text.into()))),
+        _ => parse(text),
+    }
+}
+
 /// Returns whether a value is neither an array nor an object.
 pub fn is_scalar(value: &Json<'_>) -> bool {
     !matches!(value, Json::List(_) | Json::Object(_))
@@ -45,7 +55,12 @@ pub fn is_scalar(value: &Json<'_>) -> bool {
 
 /// Returns a string without its quotes, and anything else as JSON.
 pub fn to_text<'a>(value: &'a Json<'_>) -> Cow<'a, str> {
-    if let Json::String(text) = value { Cow::Borrowed(text) } else { Cow::Owned(serialize(value)) }
+    match value {
+        Json::String(text) => Cow::Borrowed(text),
+        // A valid number has no leading zeros, so this is its only spelling.
+        Json::Number(text) if all_digits(text) => Cow::Borrowed(text),
+        _ => Cow::Owned(serialize(value)),
+    }
 }
 
 /// Returns a value as JSON, in Flink's spelling.

@@ -1,7 +1,11 @@
 //! Paths into JSON documents: members, indices, slices, wildcards and descendants.
 
+use std::ops::Range;
+
 use crate::json::Json;
+use crate::json_scan::{Selector, scan};
 use crate::limits::{check_count, check_pattern, excerpt};
+use crate::span::Span;
 
 enum Step {
     Member(String),
@@ -17,6 +21,8 @@ pub struct JsonPath {
     /// Whether the path ends with `.length()`.
     pub is_length: bool,
     steps: Vec<Step>,
+    /// The same steps, if a scan can take them all.
+    selectors: Option<Vec<Selector>>,
 }
 
 pub enum Found<'a> {
@@ -40,7 +46,14 @@ impl JsonPath {
             let known = ".name, ['name'], [0], [0,1], [0:2], [*], ..name, and the .length() of one value";
             format!("cannot use the JSON path '{}'; the supported steps after $ are {known}", excerpt(text))
         })?;
-        Ok(Self { is_lax, is_length, steps })
+        let selectors = steps.iter().map(Step::selector).collect();
+        Ok(Self { is_lax, is_length, steps, selectors })
+    }
+
+    /// Returns where the path's value is in a text, if it has one. `None` means that [`Self::find`] has to tell.
+    #[inline]
+    pub fn scan(&self, text: Span<'_>) -> Option<Option<Range<usize>>> {
+        scan(self.selectors.as_ref()?, text)
     }
 
     pub fn find<'a>(&self, document: &'a Json<'a>) -> Result<Found<'a>, String> {
@@ -68,6 +81,15 @@ impl JsonPath {
 impl Step {
     fn is_definite(&self) -> bool {
         matches!(self, Self::Member(_)) || matches!(self, Self::Indices(indices) if indices.len() == 1)
+    }
+
+    fn selector(&self) -> Option<Selector> {
+        match self {
+            Self::Member(name) => Some(Selector::Member(name.clone())),
+            // A negative index counts from the end.
+            Self::Indices(indices) if indices.len() == 1 => usize::try_from(indices[0]).ok().map(Selector::Element),
+            _ => None,
+        }
     }
 
     /// Returns nothing if the value does not have the shape that the step expects.

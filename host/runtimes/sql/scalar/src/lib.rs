@@ -18,6 +18,8 @@ mod functions;
 mod java_regex;
 mod json;
 mod json_path;
+mod json_scan;
+pub mod json_tokens;
 mod kernels;
 mod lazy;
 mod limits;
@@ -35,6 +37,7 @@ mod time_text;
 mod types;
 mod utf8;
 mod value;
+pub mod vectors;
 
 pub use ambient::{COUNTED, set_now, set_watermark, with_now};
 pub use builder::{Builder, ChunkBuilder};

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::value::Text;
+
 #[derive(Clone, Copy)]
 pub struct Span<'a> {
     onwards: &'a [u8],
@@ -21,6 +23,12 @@ impl<'a> Span<'a> {
     #[inline(always)]
     pub fn of(bytes: &'a [u8]) -> Self {
         Self::new(bytes, bytes.len())
+    }
+
+    /// Returns a string, which is followed by the rest of the memory that it shares.
+    #[inline(always)]
+    pub fn of_text(text: &'a Text) -> Self {
+        Self::new(&text.parent().as_bytes()[text.range().start..], text.len())
     }
 
     #[inline(always)]

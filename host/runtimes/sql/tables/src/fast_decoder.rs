@@ -2,13 +2,14 @@
 //! Flink's habits, and says what is wrong.
 
 use millrace_formats::csv::{CsvParser, CsvRecord};
+use sql_scalar::vectors::{VECTOR_BYTES, equal_to, vector};
 use sql_scalar::{Builder, Span};
 
 use crate::csv::Csv;
 use crate::fields::Fields;
 use crate::json::ObjectReader;
 use crate::payload::{Codec, Payload};
-use crate::scanner::{Scanner, Shape, VECTOR_BYTES, equal_to, vector};
+use crate::scanner::{Scanner, Shape};
 
 pub enum FastDecoder {
     Json(ObjectReader),

@@ -4,7 +4,6 @@ mod columns;
 mod names;
 mod non_finite;
 mod read;
-mod tokens;
 mod write;
 
 pub use millrace_formats::text::write_string;

@@ -4,11 +4,12 @@
 
 use millrace_formats::time::put_date;
 use sql_scalar::calendar::DAY_MS;
+use sql_scalar::vectors::{VECTOR_BYTES, equal_to, vector};
 use sql_scalar::{Cell, Span, Type};
 use wide::i8x16;
 
 use crate::dialect::{Decimals, Dialect, Times};
-use crate::scanner::{POWERS, VECTOR_BYTES, equal_to, vector};
+use crate::scanner::POWERS;
 
 const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
 /// A double whose shortest decimal has up to this many digits after the point is found by a multiplication.

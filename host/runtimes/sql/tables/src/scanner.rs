@@ -6,13 +6,11 @@
 use millrace_formats::time::unit_ns;
 use sql_scalar::calendar::DAY_SECONDS;
 use sql_scalar::{Builder, Span, Tag, Type, Value};
-use wide::i8x16;
 
 use crate::dialect::Dialect;
 use crate::text::DOUBLE_DIGITS_MAX;
 use crate::{text, times};
 
-pub const VECTOR_BYTES: usize = 16;
 /// Any number with this many digits fits 64 bits without a sign.
 const DIGITS_MAX: usize = 19;
 const DATE_BYTES: usize = "2026-01-31".len();
@@ -26,16 +24,6 @@ pub static POWERS: [u64; DIGITS_MAX + 1] = {
     }
     powers
 };
-
-#[inline(always)]
-pub fn vector(bytes: [u8; VECTOR_BYTES]) -> i8x16 {
-    i8x16::from_array(bytes.map(|byte| byte as i8))
-}
-
-#[inline(always)]
-pub fn equal_to(bytes: i8x16, byte: u8) -> i8x16 {
-    bytes.simd_eq(i8x16::splat(byte as i8))
-}
 
 /// How the values of a column are read.
 #[derive(Clone)]

@@ -8,6 +8,7 @@ use crate::json_path::{Found, JsonPath};
 use crate::limits::check_size;
 use crate::node::Node;
 use crate::site::{Args, Outcome, Site};
+use crate::span::Span;
 use crate::text::parse_text;
 use crate::types::Type;
 use crate::value::Value;
@@ -58,17 +59,27 @@ fn search(
     let read = |found: Found<'_>| {
         Ok(read(found)?.ok_or(miss("use JSON_VALUE for scalars, and JSON_QUERY for arrays and objects")))
     };
+    let conclude = |found: Found<'_>| match (found, path.is_length) {
+        (Found::One(Json::List(items)), true) => read(Found::One(&Json::Number(items.len().to_string().into()))),
+        (Found::One(Json::Object(members)), true) => read(Found::One(&Json::Number(members.len().to_string().into()))),
+        (Found::Nothing, _) | (_, true) => Ok(Err(miss(NOTHING))),
+        (found, false) => read(found),
+    };
+
+    if let Value::Str(text) = &a[0]
+        && let Some(place) = path.scan(Span::of_text(text))
+    {
+        let Some(place) = place else { return conclude(Found::Nothing) };
+        return match json::parse_valid(&text[place])? {
+            None | Some(Json::Null) => conclude(Found::Nothing),
+            Some(value) => conclude(Found::One(&value)),
+        };
+    }
+
     match json::parse_start(a[0].str())? {
         None => Ok(Err(miss(INVALID))),
         Some((Json::Null, _)) => Ok(Err(Miss { reason: NOTHING, is_empty: false })),
-        Some((document, _)) => match (path.find(&document)?, path.is_length) {
-            (Found::One(Json::List(items)), true) => read(Found::One(&Json::Number(items.len().to_string().into()))),
-            (Found::One(Json::Object(members)), true) => {
-                read(Found::One(&Json::Number(members.len().to_string().into())))
-            }
-            (Found::Nothing, _) | (_, true) => Ok(Err(miss(NOTHING))),
-            (found, false) => read(found),
-        },
+        Some((document, _)) => conclude(path.find(&document)?),
     }
 }
 

@@ -6,10 +6,9 @@
 //! Invariant: the table has the plain spelling of each needed field, and always has free slots.
 
 use sql_scalar::Span;
+use sql_scalar::json_tokens::{self as tokens, PADDING_BYTES, block, byte};
+use sql_scalar::vectors::{VECTOR_BYTES, vector};
 use wide::i8x16;
-
-use super::tokens::{self, PADDING_BYTES, block, byte};
-use crate::scanner::{VECTOR_BYTES, vector};
 
 /// Maximum number and length of the spellings that are learned from the input, beyond one for each declared field.
 const LEARNED_MAX: usize = 256;

@@ -5,14 +5,17 @@
 //! [`PADDING_BYTES`] beyond the last token.
 
 use millrace_formats::json::json_escape;
-use sql_scalar::Span;
 use wide::i8x16;
 
-use crate::scanner::{VECTOR_BYTES, equal_to, vector};
+use crate::span::Span;
+use crate::utf8::utf8;
+use crate::vectors::{VECTOR_BYTES, equal_to, vector};
 
 pub const PADDING_BYTES: usize = Span::BLOCK_BYTES;
 /// Maximum nesting of a value that is skipped.
 const DEPTH_MAX: u32 = 32;
+/// The JSON functions reject an exponent that does not fit 32 bits.
+const EXPONENT_DIGITS_MAX: usize = 9;
 
 #[inline(always)]
 pub fn byte(json: &[u8], at: usize) -> u8 {
@@ -91,13 +94,17 @@ fn skip_unescaped(json: &[u8], at: usize) -> Option<usize> {
 
     let controls = |bytes| equal_to(bytes & i8x16::splat(!0x1f), 0);
     let end = find(json, start, |bytes| equal_to(bytes, b'"') | equal_to(bytes, b'\\') | controls(bytes))?;
-    sql_scalar::utf8(&json[start..end]).map(|_| end)
+    utf8(&json[start..end]).map(|_| end)
 }
 
 /// Returns the character that an escape stands for, and the position after the escape.
 #[inline(always)]
 fn escape(json: &[u8], at: usize) -> Option<(char, usize)> {
     let [b'\\', kind, digits @ ..] = block::<6>(json, at)? else { return None };
+    // A string that holds JSON is full of these.
+    if kind == b'"' {
+        return Some(('"', at + 2));
+    }
     if kind == b'u' {
         let [first, second, third, fourth] = digits.map(|digit| i32::from(HEX_DIGITS[usize::from(digit)]));
         if let Some(letter) = char::from_u32((first << 12 | second << 8 | third << 4 | fourth) as u32) {
@@ -185,7 +192,8 @@ fn skip_number(json: &[u8], at: usize) -> Option<usize> {
     }
     if byte(json, at) | 0x20 == b'e' {
         let has_sign = matches!(byte(json, at + 1), b'+' | b'-');
-        at = skip_digits(json, at + 1 + usize::from(has_sign))?;
+        let exponent = at + 1 + usize::from(has_sign);
+        at = skip_digits(json, exponent).filter(|end| end - exponent <= EXPONENT_DIGITS_MAX)?;
     }
     Some(at)
 }
