@@ -6,6 +6,14 @@ pub use millrace_formats::numbers::write_padded;
 
 use crate::decimal;
 
+/// Below this bound, a double times a power of ten is within 0.0003 of its shortest decimal times that power.
+const SCALED_MAX: f64 = 1e12;
+/// So if the product is this far from a point where the result changes, both are on the same side of that point.
+const SCALED_MARGIN: f64 = 0.001;
+/// A double holds each of these exactly.
+static POWERS: [f64; 19] =
+    [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18];
+
 /// A number of any length: its digits, divided by ten to the power of `scale`.
 pub struct Numeral<'a> {
     pub is_negative: bool,
@@ -79,7 +87,19 @@ pub fn parse_float(text: &str, is_single: bool) -> Option<f64> {
 
 /// Rounds the shortest decimal that identifies the number.
 pub fn float_to_decimal(number: f64, scale: i32) -> Option<i128> {
-    Numeral::parse(&format!("{number:e}"))?.unscaled(scale)
+    match round_if_clear(number, scale) {
+        Some(rounded) => Some(rounded.into()),
+        None => Numeral::parse(&format!("{number:e}"))?.unscaled(scale),
+    }
+}
+
+/// Like [`float_to_decimal`], without text. Returns nothing for a large result, or near a tie.
+#[inline]
+pub fn round_if_clear(number: f64, scale: i32) -> Option<i64> {
+    let scaled = number * POWERS.get(usize::try_from(scale).ok()?)?;
+    let rounded = scaled.round_ties_even();
+    let is_clear = scaled.abs() < SCALED_MAX && (scaled - rounded).abs() < 0.5 - SCALED_MARGIN;
+    is_clear.then_some(rounded as i64)
 }
 
 pub fn decimal_to_float(number: i128, scale: i32) -> f64 {
@@ -134,4 +154,33 @@ pub fn from_hex(text: &[u8]) -> Option<Vec<u8>> {
         .iter()
         .map(|&[high, low]| Some((char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?) as u8))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use fastrand::Rng;
+
+    use super::*;
+
+    #[test]
+    fn rounding_without_text_gives_the_digits_of_the_text() {
+        let random = &mut Rng::with_seed(1);
+        let mut clear = 0;
+        for _ in 0..100_000 {
+            // These are ties, or at various distances from one.
+            let scale = random.i32(0..20);
+            let bound = 10i64.pow(random.u32(..16));
+            let fraction = ["5", "499", "501", "4989", "5011", "49999", "0", "27"][random.usize(..8)];
+            let near: f64 = format!("{}.{fraction}e-{scale}", random.i64(-bound..bound)).parse().unwrap();
+            let number = [near, near.next_down(), near.next_up()][random.usize(..3)];
+
+            let Some(rounded) = round_if_clear(number, scale) else { continue };
+            let text = format!("{number:e}");
+            assert_eq!(Numeral::parse(&text).unwrap().unscaled(scale), Some(rounded.into()), "{text} to {scale}");
+            clear += 1;
+        }
+
+        assert!(clear > 30_000, "{clear}");
+        assert_eq!([f64::NAN, f64::INFINITY].map(|number| round_if_clear(number, 2)), [None; 2]);
+    }
 }

@@ -8,7 +8,7 @@ use crate::decimal::{self, DIGITS_MAX};
 use crate::expr::Expr;
 use crate::function::{DOUBLE, FIRST, Function, compiled, strict};
 use crate::node::Node;
-use crate::numerals::{Numeral, decimal_to_float};
+use crate::numerals::{Numeral, decimal_to_float, round_if_clear};
 use crate::site::{Args, Outcome, Site};
 use crate::types::Type;
 use crate::value::Value;
@@ -99,6 +99,14 @@ fn to_places(a: &Args<'_>, rounds: bool) -> Outcome {
     };
     let result = &a.context.result;
     if let Value::Float(number) = a[0] {
+        // A zero keeps its sign, which an integer would lose.
+        if rounds
+            && number != 0.0
+            && let Some(rounded) = round_if_clear(number, places)
+        {
+            return from_float(decimal_to_float(rounded.into(), places), result);
+        }
+
         // As in Flink, what is rounded is the shortest decimal that identifies the number.
         let text = format!("{number:e}");
         let Some(numeral) = Numeral::parse(&text).filter(|numeral| numeral.scale > places.into()) else {
