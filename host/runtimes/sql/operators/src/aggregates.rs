@@ -11,6 +11,7 @@ mod group;
 mod lists;
 mod members;
 mod results;
+mod short_keys;
 mod slices;
 mod spans;
 mod spilled;

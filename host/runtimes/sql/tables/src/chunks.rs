@@ -116,6 +116,10 @@ impl Decoder for ChunkDecoder {
 
 /// Copies rows of the host's column to a builder's, from its row `first` on.
 fn copy(column: &typed::Column, rows: Range<usize>, ty: &Type, out: &mut Builder, first: usize) {
+    if has_no_nulls(column, &rows) && copy_whole(column, rows.clone(), ty, out, first) {
+        return;
+    }
+
     let present = rows.zip(first..).filter(|(row, _)| !column.is_null(*row));
     let word = |row: usize| i64::from_le_bytes(column.fixed(row));
     match (column.layout, ty) {
@@ -136,13 +140,55 @@ fn copy(column: &typed::Column, rows: Range<usize>, ty: &Type, out: &mut Builder
     }
 }
 
+/// May also return `false` for a null that is close to the rows.
+fn has_no_nulls(column: &typed::Column, rows: &Range<usize>) -> bool {
+    let bytes = rows.start / 8..rows.end.div_ceil(8);
+    column.validity.is_empty() || column.validity[bytes].iter().all(|bits| *bits == u8::MAX)
+}
+
+/// Like [`copy`] for rows without nulls, all at once. Returns `false` for a type that needs a conversion.
+fn copy_whole(column: &typed::Column, rows: Range<usize>, ty: &Type, out: &mut Builder, first: usize) -> bool {
+    let places = first..first + rows.len();
+    let tag = match (column.layout, ty) {
+        (Layout::Int64 | Layout::Decimal64, _) => Tag::Int,
+        (Layout::Double, _) => Tag::Float,
+        (Layout::Instant64(3), Type::Timestamp(3) | Type::TimestampLtz(3)) => Tag::Millis,
+        (Layout::Int32, _) => {
+            for (word, bytes) in out.ints_mut(places).iter_mut().zip(&column.values.as_chunks().0[rows]) {
+                *word = i32::from_le_bytes(*bytes).into();
+            }
+            return true;
+        }
+        (Layout::Bytes, _) if ty.is_string() => {
+            out.set_texts(first, &column.offsets[rows.start..=rows.end], &column.values);
+            return true;
+        }
+        _ => return false,
+    };
+
+    for (word, bytes) in out.words_mut(places, tag).iter_mut().zip(&column.values.as_chunks().0[rows]) {
+        *word = i64::from_le_bytes(*bytes);
+    }
+    true
+}
+
+/// Returns whether a look at all values at once shows that no instant is too far from now.
+fn are_clearly_near(column: &typed::Column) -> bool {
+    // This many milliseconds, or smaller units, are less than 300,000 years.
+    const BITS: u32 = 53;
+
+    let shifted = |bytes: &[u8; 8]| i64::from_le_bytes(*bytes).wrapping_add(1 << BITS);
+    matches!(column.layout, Layout::Instant64(3..))
+        && column.values.as_chunks().0.iter().fold(0, |all, bytes| all | shifted(bytes)) >> (BITS + 1) == 0
+}
+
 fn check_times(column: &typed::Column, kind: &Kind) -> Result<(), String> {
     let is_far = |row: &usize| match column.get(*row) {
         Cell::Integer(days) => days.abs() > DAYS_MAX,
         Cell::Instant(seconds, _) => seconds.unsigned_abs() > (DAYS_MAX * DAY_SECONDS) as u64,
         _ => false,
     };
-    if kind.is_temporal() && (0..column.len).any(|row| is_far(&row)) {
+    if kind.is_temporal() && !are_clearly_near(column) && (0..column.len).any(|row| is_far(&row)) {
         return Err("it is more than a million years from now; declare it as a STRING".to_owned());
     }
     column.children.iter().zip(kind.parts()).try_for_each(|(child, of)| check_times(child, &of.kind))
@@ -176,5 +222,56 @@ fn nested(column: &typed::Column, row: usize, ty: &Type) -> Value {
             maps::from_entries(column.range(row).map(|at| (part(0, at, key), part(1, at, value))).collect())
         }
         _ => Value::Null,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROWS: usize = 40;
+
+    #[test]
+    fn every_range_of_a_column_is_copied_with_its_values_and_nulls() {
+        let cell = |kind: &Kind, row: usize| match kind {
+            _ if row == 19 => Cell::Null,
+            Kind::Double => Cell::Double(row as f64 - 2.5),
+            Kind::Timestamp(_) => Cell::Instant(row as i64 - 5, 7_000_000),
+            Kind::String => Cell::Bytes(&b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN"[row / 2..row]),
+            _ => Cell::Integer(row as i64 - 5),
+        };
+        let types = [
+            (Kind::Int, Type::Int),
+            (Kind::BigInt, Type::BigInt),
+            (Kind::Double, Type::Double),
+            (Kind::Timestamp(3), Type::Timestamp(3)),
+            (Kind::Timestamp(6), Type::Timestamp(6)),
+            (Kind::String, Type::STRING),
+        ];
+        for (kind, ty) in types {
+            let mut column = typed::Column::new(&kind);
+            (0..ROWS).for_each(|row| column.push(cell(&kind, row)).unwrap());
+            let expected: Vec<_> = (0..ROWS).map(|row| value(column.get(row), &ty)).collect();
+
+            for split in 0..=ROWS {
+                let mut builder = Builder::new(ROWS);
+                copy(&column, 0..split, &ty, &mut builder, 0);
+                copy(&column, split..ROWS, &ty, &mut builder, split);
+                let copied = builder.finish(ROWS).unwrap();
+                assert_eq!(Vec::from_iter((0..ROWS).map(|row| copied.value(row))), expected, "{ty} at {split}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_an_instant_beyond_a_million_years_is_refused() {
+        let kind = Kind::Timestamp(3);
+        let last = DAYS_MAX * DAY_SECONDS;
+        for (seconds, is_near) in [(-1, true), (last, true), (-last, true), (last + 1, false), (-last - 1, false)] {
+            let mut column = typed::Column::new(&kind);
+            column.push(Cell::Instant(0, 0)).unwrap();
+            column.push(Cell::Instant(seconds, 0)).unwrap();
+            assert_eq!(check_times(&column, &kind).is_ok(), is_near, "{seconds}");
+        }
     }
 }

@@ -3,6 +3,8 @@
 //! It keeps nothing between calls, so no row waits, and the watermark still follows the rows before it. It takes only functions
 //! whose results do not depend on how their rows are divided.
 
+use std::ops::Range;
+
 use hashbrown::HashTable;
 use millrace::Result;
 use millrace::batch::BatchWriter;
@@ -11,6 +13,7 @@ use sql_scalar::{Buffer, Chunk, Column, Tag, Type, Value};
 
 use super::calls::{Call, Calls, Running};
 use super::function::{Function, increase};
+use super::short_keys::{self, Guesses};
 use super::window::{Assigner, Windowing};
 use crate::codec::{self, PARTIAL};
 use crate::state::{are_equal, hash, wide};
@@ -91,6 +94,8 @@ impl Names {
 
 struct Group {
     pane: i64,
+    /// Its key, if that has come as a word.
+    word: Option<i64>,
     /// The time of its first row, which is in the same windows as the others.
     time: Value,
     /// Its newest distinct value.
@@ -110,6 +115,7 @@ pub(crate) struct Combiner {
     windowing: Option<Windowing>,
     keys: Names,
     groups: Vec<Group>,
+    guesses: Guesses,
     states: Buffer,
     values: Names,
     seen: Vec<Seen>,
@@ -126,6 +132,7 @@ impl Combiner {
             windowing: windowing.clone(),
             keys: Names::default(),
             groups: Vec::new(),
+            guesses: Guesses::default(),
             states: Buffer::default(),
             values: Names::default(),
             seen: Vec::new(),
@@ -194,22 +201,52 @@ impl Combiner {
 
     /// Returns the group of each row.
     fn group(&mut self, key: &[Column], chunk: Chunk<'_>) -> Vec<usize> {
-        let panes = self.panes(chunk);
-        let ends = self.encode(key, chunk.rows);
-        let mut groups = Vec::with_capacity(chunk.rows.len());
-        for (position, bounds) in ends.windows(2).enumerate() {
-            let pane = panes.as_ref().map_or(0, |(_, panes)| panes[position]);
-            let group = self
-                .keys
-                .number(pane as u64, &self.scratch[bounds[0]..bounds[1]], |group| self.groups[group].pane == pane);
-            if group == self.groups.len() {
-                let time = panes.as_ref().map(|(column, _)| chunk.columns[*column].value(chunk.rows[position]));
-                self.groups.push(Group { pane, time: time.unwrap_or_default(), distinct: NONE });
+        let (times, panes) = match self.panes(chunk) {
+            Some((column, panes)) => (Some(&chunk.columns[column]), panes),
+            None => (None, vec![0; chunk.rows.len()]),
+        };
+
+        let mut groups = vec![0; chunk.rows.len()];
+        if let [column] = key
+            && let Some(words) = short_keys::words_of(column, chunk.rows)
+        {
+            for (position, ((group, word), pane)) in groups.iter_mut().zip(words).zip(panes).enumerate() {
+                *group = usize::from(*self.guesses.of(word));
+                if !self.groups.get(*group).is_some_and(|known| known.word == Some(word) && known.pane == pane) {
+                    *group = self.group_of_word(word, column, pane, times, chunk.rows[position]);
+                }
             }
-            groups.push(group);
+        } else {
+            let ends = self.encode(key, chunk.rows);
+            for (position, (group, bounds)) in groups.iter_mut().zip(ends.windows(2)).enumerate() {
+                *group = self.group_of_key(bounds[0]..bounds[1], panes[position], times, chunk.rows[position]);
+            }
         }
         self.states.values.resize_with(self.groups.len() * self.calls.width, Value::default);
         groups
+    }
+
+    /// Returns the group of a row whose key is in a part of `scratch`.
+    #[inline(always)]
+    fn group_of_key(&mut self, key: Range<usize>, pane: i64, times: Option<&Column>, row: usize) -> usize {
+        let group = self.keys.number(pane as u64, &self.scratch[key], |group| self.groups[group].pane == pane);
+        if group == self.groups.len() {
+            let time = times.map(|times| times.value(row)).unwrap_or_default();
+            self.groups.push(Group { pane, word: None, time, distinct: NONE });
+        }
+        group
+    }
+
+    /// Returns the group of a row after a wrong guess, and corrects that.
+    #[inline(never)]
+    fn group_of_word(&mut self, word: i64, key: &Column, pane: i64, times: Option<&Column>, row: usize) -> usize {
+        self.scratch.clear();
+        codec::encode_cell(key, row, &mut self.scratch);
+        let group = self.group_of_key(0..self.scratch.len(), pane, times, row);
+
+        self.groups[group].word = Some(word);
+        *self.guesses.of(word) = group as u16;
+        group
     }
 
     /// Adds inserts, and returns whether the partial aggregates have to be sent now.
