@@ -11,6 +11,7 @@ mod packed;
 mod page;
 mod paged;
 mod preload;
+mod retired;
 mod sorted;
 mod summaries;
 mod table;

@@ -167,11 +167,17 @@ impl Arena {
     /// Returns the entries of the oldest block, which takes no more.
     pub fn oldest(&mut self) -> Vec<u32> {
         self.is_sealed |= self.order.len() == 1;
-        let Some(&block) = self.order.front() else { return Vec::new() };
-        let Block { bytes, used, .. } = &self.blocks[block];
-        let next =
-            |offset: &usize| Some(offset + read(&bytes[*offset..], Word::Size) as usize).filter(|next| next < used);
-        std::iter::successors(Some(0), next).map(|offset| address(block, offset)).collect()
+        self.peek_oldest().collect()
+    }
+
+    pub fn peek_oldest(&self) -> impl Iterator<Item = u32> {
+        self.order.front().into_iter().flat_map(|&block| {
+            let Block { bytes, used, .. } = &self.blocks[block];
+            let next = move |offset: &usize| {
+                Some(offset + read(&bytes[*offset..], Word::Size) as usize).filter(|next| next < used)
+            };
+            std::iter::successors(Some(0), next).map(move |offset| address(block, offset))
+        })
     }
 
     pub fn free_oldest(&mut self) {

@@ -19,7 +19,7 @@ pub(super) const GROWTH_BYTES_MAX: usize = 8 * 1024 * 1024;
 pub(super) const PAGE_BYTES: usize = 16 * 1024;
 
 const DELETE: u8 = 0;
-const SET: u8 = 1;
+pub(super) const SET: u8 = 1;
 const DELETE_ALL: u8 = 3;
 
 /// A key, and the beginning of its sub-keys.

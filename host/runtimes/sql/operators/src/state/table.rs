@@ -17,6 +17,7 @@ use super::arena::{Arena, HEADER_BYTES, Word, read, write};
 use super::backend::{Backend, Scope, States, Stored};
 use super::filter::Filter;
 use super::index::Index;
+use super::retired::Retired;
 pub(crate) use loading::Names;
 
 const CHANGED: u32 = 1;
@@ -49,7 +50,7 @@ pub(crate) struct Table {
     pub(super) on_load: fn(&Stored<'_>, &mut [u8]) -> Result<()>,
     /// The entries that are reserved, but not loaded.
     missing: Vec<u32>,
-    retired: Vec<Vec<u8>>,
+    retired: Retired,
     /// Whether the state was empty when the instance started; `None` until the host was asked.
     is_new: Option<bool>,
     /// What a new state has besides its cache.
@@ -85,7 +86,7 @@ impl Table {
             is_by_key: false,
             on_load: |_, _| Ok(()),
             missing: Vec::new(),
-            retired: Vec::new(),
+            retired: Retired::default(),
             is_new: None,
             evicted: Filter::default(),
             has_hit: false,

@@ -234,3 +234,80 @@ impl Cache for ValueState {
         self.follow_moves();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::collections::BTreeSet;
+    use std::rc::Rc;
+
+    use millrace::Clock;
+    use millrace::batch::{BatchReader, BatchWriter};
+    use millrace::host::{Addition, Host, Level};
+    use millrace::raw::RawContext;
+    use millrace::runtime::OpenContext;
+
+    use super::*;
+    use crate::state::backend::SET;
+
+    /// A host that knows only which keys were written to a new state.
+    #[derive(Default)]
+    struct StoredKeys(RefCell<BTreeSet<Vec<u8>>>);
+
+    impl Host for StoredKeys {
+        fn put(&self, _: u32, changes: &[u8]) {
+            let mut keys = self.0.borrow_mut();
+            for change in BatchReader::new(changes).unwrap().rows() {
+                if change.payload[0] == SET {
+                    keys.insert(change.key.to_vec());
+                } else {
+                    keys.retain(|key| !key.starts_with(change.key));
+                }
+            }
+        }
+
+        fn scan(&self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Vec<u8> {
+            BatchWriter::new(false, true).finish().to_vec()
+        }
+
+        fn get(&self, _: u32, _: &[u8]) -> Vec<u8> {
+            unreachable!("no evicted key is read again")
+        }
+
+        fn now_ms(&self) -> i64 {
+            0
+        }
+
+        fn emit(&self, _: u32, _: u32, _: &[u8]) {}
+        fn emit_watermark(&self, _: u32, _: i64) {}
+        fn set_timers(&self, _: u32, _: Clock, _: &[u8]) {}
+        fn accumulate(&self, _: &[Addition<'_>]) {}
+        fn log(&self, _: Level, _: &str) {}
+    }
+
+    #[test]
+    fn a_retired_scope_leaves_nothing_behind_whether_its_values_are_evicted_cached_or_decoded() {
+        let host = Rc::<StoredKeys>::default();
+        let limits = OpenContext { operators: Vec::new(), batch_bytes: 0, record_bytes_max: 0, state_cache_bytes: 0 };
+        let mut context = RawContext { host: Rc::clone(&host) as _, node: 0, limits: &limits, states: &mut Vec::new() };
+        let mut states = States { context: &mut context, fingerprint: "", ttl_ms: None, progress: Rc::default() };
+        let mut state = ValueState::new(&mut states, "members");
+
+        let scope = Scope { key: b"key", prefix: &[0; 8] };
+        for number in 0..2_000u32 {
+            state.release();
+            let slot = state.slot(scope, &number.to_le_bytes().repeat(250)).unwrap();
+            state.get_mut(slot).push(Value::Int(1));
+        }
+        while state.bytes() > 1_400_000 {
+            state.table.evict_part();
+            state.follow_moves();
+        }
+        assert!(!host.0.borrow().is_empty());
+
+        state.retire(scope);
+        state.tidy();
+        state.flush();
+        assert_eq!(host.0.borrow().len(), 0);
+    }
+}

@@ -1,5 +1,7 @@
 //! What leaves a table: changes, retired scopes, and entries that were not used lately. Eviction frees the oldest block, and gives
 //! the entries in it that were used another round.
+//!
+//! The entries of a retired scope are never written. Most windows close before a flush, so the host never sees their values.
 
 use millrace::raw::append;
 
@@ -9,17 +11,35 @@ use crate::state::backend::{Cache, Scope};
 
 /// The number of blocks whose garbage is collected between two batches.
 const TIDIED_BLOCKS_MAX: usize = 4;
-const RETIRED_MAX: usize = 16 * 1024;
+const RETIRED_MAX: usize = 64 * 1024;
+/// A block is freed if this many of its first entries are retired. Most of the others then are too.
+const SAMPLED_ENTRIES: usize = 16;
 
 impl Table {
     /// Deletes the values of a scope that is never used again.
     pub fn retire(&mut self, scope: Scope<'_>) {
-        self.retired.push(scope.state_key(&[]));
+        self.retired.insert(scope);
     }
 
     /// Returns whether retired scopes have waited long for a flush. They cannot be deleted before it.
     pub fn needs_flush(&self) -> bool {
         self.retired.len() > RETIRED_MAX || !self.retired.is_empty() && self.evicted_bytes > self.arena.bytes
+    }
+
+    /// The owner may still refer to an entry with a tag.
+    #[inline(always)]
+    fn is_droppable(&self, address: u32) -> bool {
+        self.retired.contains(self.key_at(address)) && read(self.arena.get(address), Word::Flags) >> TAG_SHIFT == 0
+    }
+
+    /// Frees the oldest blocks while they are mostly retired. Windows close in about the order in which they were filled.
+    fn free_retired_blocks(&mut self) {
+        while !self.retired.is_empty()
+            && self.arena.bytes > SMALL_BYTES
+            && self.arena.peek_oldest().take(SAMPLED_ENTRIES).all(|address| self.is_droppable(address))
+        {
+            self.free_block(false);
+        }
     }
 
     /// Sends an entry to the host if it has changed, and returns its flags.
@@ -28,6 +48,11 @@ impl Table {
         let flags = read(self.arena.get(address), Word::Flags);
         if flags & CHANGED == 0 {
             return flags;
+        }
+
+        if self.retired.contains(self.key_at(address)) {
+            // The next flush deletes what the host has of its scope.
+            return self.change_flags(address, 0, CHANGED | STORED) & !(CHANGED | STORED);
         }
 
         let expiry = if self.expires() { self.expiry(Slot(address)) } else { i64::MAX };
@@ -52,7 +77,7 @@ impl Table {
         new_flags
     }
 
-    /// Frees the oldest block. Unless it `evicts`, it keeps all entries that have a value.
+    /// Frees the oldest block. Unless it `evicts`, it keeps all entries that have a value and are not retired.
     fn free_block(&mut self, evicts: bool) {
         let entries = self.arena.oldest();
         let hashes: Vec<u32> = entries.iter().map(|address| read(self.arena.get(*address), Word::Hash)).collect();
@@ -65,6 +90,10 @@ impl Table {
             let used = self.value_offset(entry) + len as usize;
             self.garbage_bytes -= if flags & (MOVED | EMPTIED) != 0 { size as usize } else { 0 };
             if flags & MOVED != 0 {
+                continue;
+            }
+            if self.is_droppable(address) {
+                self.index.remove(hash, address);
                 continue;
             }
             let tag = (flags >> TAG_SHIFT) as usize;
@@ -94,7 +123,7 @@ impl Cache for Table {
             }
             position += 1;
         }
-        self.retired.drain(..).for_each(|prefix| self.backend.delete_all(&prefix));
+        self.retired.take().iter().for_each(|prefix| self.backend.delete_all(prefix));
         self.evicted_bytes = 0;
         self.backend.send();
     }
@@ -117,9 +146,12 @@ impl Cache for Table {
 
     fn tidy(&mut self) {
         self.has_hit = false;
+        // An owner with decoded values has just asked the same, and flushed those first. So nothing may change before this.
         if self.needs_flush() {
             self.flush();
         }
+
+        self.free_retired_blocks();
         for _ in 0..TIDIED_BLOCKS_MAX {
             if self.garbage_bytes > SMALL_BYTES.max(self.arena.bytes / 2) {
                 self.free_block(false);
