@@ -5,13 +5,14 @@ use std::rc::Rc;
 
 use millrace::batch::{BatchReader, BatchWriter};
 use millrace::host::Host;
-use millrace::raw::{RawContext, RawOperator, allocated_bytes, cache_limit_bytes};
+use millrace::raw::{RawContext, RawOperator, allocated_bytes, cache_limit_bytes, may_skip_records};
 use millrace::runtime::StateKind;
 use millrace::{Clock, Error, Result};
 use sql_scalar::{Evaluator, Value};
 
 use crate::codec::{self, Record, int};
 use crate::counters::Dropped;
+use crate::held_timers::{HeldTimers, Run, Timer};
 use crate::skipping::Skipper;
 pub use crate::state::States;
 use crate::state::{Cache, PagedState, Progress, Scope};
@@ -31,6 +32,9 @@ const HIT_WEIGHT: usize = 8;
 const RECORDS_MAX: usize = 512;
 /// The size of the waiting rows that one call releases, in bytes. The sandbox limits what a call emits and stores.
 const RELEASED_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// What is held back from the state and the host's timers may take this part of the caches' limit, and this many bytes.
+const HELD_DIVISOR: usize = 4;
+const HELD_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 pub trait Operator {
     /// Returns a condition that its output has to meet. Chunks are tested faster than single rows.
@@ -57,6 +61,26 @@ pub trait Operator {
     /// The same for a timer of processing time. An operator with timers of both clocks tells them apart here.
     fn advance_processing_time(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
         self.advance(key, time, context)
+    }
+    /// Returns whether it sets an event-time timer for most rows, so that the guest should hold them.
+    fn holds_timers(&self) -> bool {
+        false
+    }
+    /// Like [`Self::advance`], for timers of one time and key that may have rows from [`Context::hold_row`].
+    fn release(&mut self, timers: &[Timer<'_>], context: &mut Context) -> Result<()> {
+        self.advance(timers[0].key, timers[0].time, context)
+    }
+    /// Moves the rows of timers to its state, since the host is about to get these timers.
+    fn store_rows(&mut self, _timers: &[Timer<'_>]) -> Result<()> {
+        Ok(())
+    }
+    /// Returns the size of the changes that it has not yet made to its state.
+    fn held_bytes(&self) -> usize {
+        0
+    }
+    /// Makes those changes.
+    fn store_held(&mut self) -> Result<()> {
+        Ok(())
     }
     fn caches(&mut self) -> Vec<&mut dyn Cache>;
 }
@@ -98,6 +122,10 @@ pub struct Context {
     pub(crate) released_bytes: usize,
     pub(crate) is_unbatched: bool,
     pub(crate) sum_overflow: SumOverflow,
+    /// The limit of what is held back until a flush. With 0, nothing is held beyond a part of a batch.
+    pub(crate) held_bytes_max: usize,
+    holds_timers: bool,
+    held_timers: HeldTimers,
     began_late: bool,
     expires: bool,
     progress: Rc<Progress>,
@@ -123,6 +151,11 @@ impl Context {
         self.released_bytes >= RELEASED_BYTES_MAX
     }
 
+    /// Returns whether this call may release more rows at once, without a chance to stop among them.
+    pub(crate) fn may_release(&self, bytes: usize) -> bool {
+        self.released_bytes + bytes < RELEASED_BYTES_MAX
+    }
+
     /// If this call has released enough rows, sets a due timer again and returns `true`. The host fires it before it
     /// passes the watermark on.
     pub(crate) fn postpones(&mut self, clock: Clock, key: &[u8], time: i64) -> bool {
@@ -142,12 +175,20 @@ impl Context {
 
     /// Asks for [`Operator::advance`] when a time has passed, or when the input ends.
     pub(crate) fn set_timer(&mut self, clock: Clock, key: &[u8], time: i64) {
-        if clock == Clock::EventTime {
+        if clock == Clock::EventTime && self.holds_timers {
+            self.held_timers.push(time, key, |_| {});
+        } else if clock == Clock::EventTime {
             self.event_timers.row(time, key, &[1]);
         } else {
             self.processing_timers.row(time + 1, key, &[1]);
             self.final_timer(key, time, true);
         }
+    }
+
+    /// Sets an event-time timer with a row, which goes to [`Operator::release`] or else to [`Operator::store_rows`].
+    #[inline(always)]
+    pub(crate) fn hold_row(&mut self, key: &[u8], time: i64, write_row: impl FnOnce(&mut Vec<u8>)) {
+        self.held_timers.push(time, key, write_row);
     }
 
     /// Replaces a timer that fires when processing time reaches it, but not when the input ends.
@@ -201,6 +242,7 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
     let object_bytes_max = raw.limits.state_cache_bytes as usize;
     let given = Some(cache_limit_bytes()).filter(|bytes| *bytes > 0);
     let cache_bytes_max = head.cache_bytes.or(given).unwrap_or(object_bytes_max);
+    let holds_timers = operator.holds_timers();
     Ok(Box::new(Keyed {
         operator,
         skipper,
@@ -215,6 +257,9 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
             released_bytes: 0,
             is_unbatched: head.is_unbatched,
             sum_overflow: head.sum_overflow,
+            held_bytes_max: 0,
+            holds_timers,
+            held_timers: HeldTimers::default(),
             expires: head.ttl_ms.is_some(),
             began_late: raw.host.config(raw.node) == LATE,
             progress,
@@ -270,21 +315,73 @@ impl Keyed {
         self.context.progress.wall_clock_ms.set(now_ms);
         self.context.now_ms = self.context.now_ms.max(now_ms);
         self.context.released_bytes = 0;
+        // The search for a failed record expects each call to do its own work.
+        self.context.held_bytes_max =
+            if may_skip_records() { 0 } else { HELD_BYTES_MAX.min(self.cache_bytes_max / HELD_DIVISOR) };
         self.restore()?;
         sql_scalar::set_watermark(self.context.watermark);
         Ok(())
     }
 
     fn end_call(&mut self) -> Result<()> {
-        let Context { output, event_timers, processing_timers, dropped, .. } = &mut self.context;
+        let Context { output, held_timers, watermark, event_timers, .. } = &mut self.context;
         output.end_call()?;
+        held_timers.announce(*watermark, event_timers);
+        self.send_timers();
+        self.context.dropped.report(&*self.host, self.node);
+        Ok(())
+    }
+
+    fn send_timers(&mut self) {
+        let Context { event_timers, processing_timers, .. } = &mut self.context;
         for (clock, timers) in [(Clock::EventTime, event_timers), (Clock::ProcessingTime, processing_timers)] {
             if !timers.is_empty() {
                 self.host.set_timers(self.node, clock, timers.finish());
                 timers.clear();
             }
         }
-        dropped.report(&*self.host, self.node);
+    }
+
+    /// Fires the timers that the host has delivered, and the held ones among them.
+    fn fire_with_held(&mut self, delivered: &BatchReader<'_>) -> Result<()> {
+        let delivered = delivered.rows().map(|timer| (timer.timestamp, timer.key));
+        let due = self.context.held_timers.take_due(delivered, &mut self.context.event_timers);
+        let timers: Vec<_> = due.timers().collect();
+        let groups: Vec<_> = timers.chunk_by(Timer::is_same).collect();
+        let keys: Vec<_> = groups.iter().map(|same| same[0].key).collect();
+
+        let mut part = 0..0;
+        while self.next_part(&keys, &mut part) {
+            self.operator.prefetch(&keys[part.clone()])?;
+            for same in &groups[part.clone()] {
+                self.operator.release(same, &mut self.context)?;
+            }
+            self.limit_memory()?;
+        }
+        Ok(())
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.context.held_timers.bytes() + self.operator.held_bytes()
+    }
+
+    /// Moves all that is held to the caches and the host.
+    fn store_held(&mut self) -> Result<()> {
+        self.operator.store_held()?;
+        if self.context.held_timers.is_empty() {
+            return Ok(());
+        }
+
+        let runs = self.context.held_timers.take_all();
+        let held_bytes = runs.iter().map(Run::bytes).sum();
+        let mut timers = runs.iter().flat_map(Run::timers).peekable();
+        while timers.peek().is_some() {
+            let part: Vec<_> = timers.by_ref().take(RECORDS_MAX).collect();
+            self.operator.store_rows(&part)?;
+            part.iter().for_each(|timer| timer.set_in(&mut self.context.event_timers));
+            self.send_timers();
+            self.limit_caches(held_bytes);
+        }
         Ok(())
     }
 
@@ -296,18 +393,26 @@ impl Keyed {
         count > 0
     }
 
-    fn limit_caches(&mut self) {
+    fn limit_memory(&mut self) -> Result<()> {
+        if self.held_bytes() > self.context.held_bytes_max {
+            self.store_held()?;
+        }
+        self.limit_caches(self.held_bytes());
+        Ok(())
+    }
+
+    fn limit_caches(&mut self, held_bytes: usize) {
         let mut caches = self.operator.caches();
         let flat_bytes = |caches: &[&mut dyn Cache]| caches.iter().map(|cache| cache.bytes()).sum::<usize>();
         let objects: usize = caches.iter().map(|cache| cache.objects()).sum();
-        let allocated = allocated_bytes().saturating_sub(flat_bytes(&caches) + self.uncached_bytes);
+        let allocated = allocated_bytes().saturating_sub(flat_bytes(&caches) + held_bytes + self.uncached_bytes);
         let mut object_bytes = allocated.max(objects * OBJECT_BYTES);
         if object_bytes > self.object_bytes_max {
             caches.iter_mut().for_each(|cache| cache.release());
-            self.uncached_bytes = allocated_bytes().saturating_sub(flat_bytes(&caches));
+            self.uncached_bytes = allocated_bytes().saturating_sub(flat_bytes(&caches) + held_bytes);
             object_bytes = 0;
         }
-        let flat_bytes_max = self.cache_bytes_max - object_bytes;
+        let flat_bytes_max = self.cache_bytes_max.saturating_sub(object_bytes + held_bytes);
         let waste = |cache: &dyn Cache| cache.bytes() / if cache.has_only_missed() { 1 } else { HIT_WEIGHT };
         while flat_bytes(&caches) > flat_bytes_max
             && let Some(victim) = caches.iter_mut().max_by_key(|cache| (waste(&***cache), cache.bytes()))
@@ -338,13 +443,21 @@ impl RawOperator for Keyed {
             for records in records.chunks(self.records_per_call) {
                 self.operator.process(port as usize, records, &mut self.context)?;
             }
-            self.limit_caches();
+            self.limit_memory()?;
         }
         self.end_call()
     }
 
     fn timers(&mut self, clock: Clock, due: &BatchReader<'_>) -> Result<()> {
         self.begin_call()?;
+        if clock == Clock::EventTime {
+            self.context.held_timers.note_delivery();
+            if !self.context.held_timers.is_empty() {
+                self.fire_with_held(due)?;
+                return self.end_call();
+            }
+        }
+
         let timers: Vec<_> = due.rows().collect();
         let keys: Vec<_> = timers.iter().map(|timer| timer.key).collect();
         let mut part = 0..0;
@@ -359,7 +472,7 @@ impl RawOperator for Keyed {
                     self.operator.advance_processing_time(timer.key, timer.timestamp - 1, &mut self.context)?;
                 }
             }
-            self.limit_caches();
+            self.limit_memory()?;
         }
         self.end_call()
     }
@@ -383,7 +496,15 @@ impl RawOperator for Keyed {
         }
     }
 
+    fn pre_barrier(&mut self) -> Result<()> {
+        self.store_held()
+    }
+
     fn flush(&mut self) {
+        // A flush cannot return an error, and must not leave anything out. It rarely finds anything still held.
+        if let Err(error) = self.store_held() {
+            panic!("{error}");
+        }
         self.operator.caches().into_iter().for_each(Cache::flush);
         // Progress that cannot be read stays as it is, and fails the next batch.
         if self.restore().is_ok() {

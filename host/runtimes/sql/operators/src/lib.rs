@@ -12,6 +12,7 @@ pub mod aggregates;
 pub mod changelog;
 mod codec;
 mod counters;
+mod held_timers;
 pub mod joins;
 pub mod keyed;
 pub mod ordering;

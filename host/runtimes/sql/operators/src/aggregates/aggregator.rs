@@ -298,21 +298,12 @@ impl Aggregator {
         self.calls.all().flat_map(|running| [running.call.argument, running.call.filter]).flatten()
     }
 
-    /// Calls `take` with the result of each call.
-    #[inline(always)]
-    fn for_each_result(&self, state: &[Value], mut take: impl FnMut(Value)) {
-        self.calls.results.iter().for_each(|(accumulator, offset)| take(accumulator.result(&state[*offset..])));
-    }
-
-    pub fn append_results(&self, state: &[Value], row: &mut Vec<Value>) {
-        self.for_each_result(state, |result| row.push(result));
-    }
-
     pub fn write_results(&self, state: &[Value], row: &mut RowWriter<'_>) {
-        self.for_each_result(state, |result| {
+        for (accumulator, offset) in &self.calls.results {
+            let result = accumulator.result(&state[*offset..]);
             row.value(&result);
             result.discard();
-        });
+        }
     }
 
     /// Deletes the states of a group that is never used again.

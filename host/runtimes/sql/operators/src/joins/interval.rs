@@ -88,6 +88,10 @@ fn finish(pair: &mut Pair, side: usize, outcome: u8, context: &mut Context) -> R
 }
 
 impl Operator for IntervalJoin {
+    fn holds_timers(&self) -> bool {
+        self.interval.times[0].clock() == Clock::EventTime
+    }
+
     fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
         self.sides.iter_mut().try_for_each(|rows| rows.prefetch(keys))
     }

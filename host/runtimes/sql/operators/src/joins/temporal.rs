@@ -140,6 +140,10 @@ impl TemporalJoin {
 }
 
 impl Operator for TemporalJoin {
+    fn holds_timers(&self) -> bool {
+        true
+    }
+
     fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
         self.waiting.prefetch(keys)?;
         self.versions.prefetch(keys)

@@ -3,33 +3,44 @@
 use std::ops::RangeInclusive;
 
 use millrace::Result;
-use sql_scalar::{Change, Value};
+use sql_scalar::Value;
 
 use super::by_time::InOrder;
-use crate::codec::int;
+use crate::codec::{self, int};
 use crate::keyed::Context;
-use crate::state::{Cache, Scope, States, ValueState};
+use crate::state::{Cache, Scope, States, Table};
 
 pub struct FirstRows {
     ranks: RangeInclusive<i64>,
-    counts: ValueState,
+    /// Each count is a row with one integer. Most keys come once, so it is not kept decoded.
+    counts: Table,
+    encoded: Vec<u8>,
 }
 
 impl FirstRows {
     pub fn new(states: &mut States<'_, '_>, ranks: RangeInclusive<i64>) -> Self {
-        Self { ranks, counts: ValueState::new(states, "counts") }
+        Self { ranks, counts: Table::new(states, "counts"), encoded: Vec::new() }
     }
 }
 
 impl InOrder for FirstRows {
-    fn add(&mut self, key: &[u8], _: i64, mut row: Vec<Value>, context: &mut Context) -> Result<()> {
+    fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
+        self.counts.prefetch(keys)
+    }
+
+    fn add(&mut self, key: &[u8], _: i64, row: &[u8], context: &mut Context) -> Result<()> {
         let slot = self.counts.slot(Scope::of(key), &[])?;
-        let rank = self.counts.get(slot).first().map_or(0, int) + 1;
-        if rank <= *self.ranks.end() {
-            self.counts.get_or_nulls(slot, 1)[0] = Value::Int(rank);
+        let count = codec::to_row(self.counts.get(slot))?.first().map_or(0, int);
+        let rank = count + 1;
+        if rank > *self.ranks.end() {
+            return Ok(());
         }
-        row.push(Value::Int(rank));
-        context.output.push(Change { before: None, after: self.ranks.contains(&rank).then_some(&row) })
+
+        let numbered = [Value::Int(rank)];
+        self.encoded.clear();
+        codec::encode(&numbered, &mut self.encoded);
+        self.counts.set(slot, &[&self.encoded]);
+        if rank < *self.ranks.start() { Ok(()) } else { context.output.push_encoded(None, Some(row), &numbered) }
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {

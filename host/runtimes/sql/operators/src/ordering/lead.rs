@@ -5,7 +5,7 @@ use sql_scalar::{Change, Value};
 
 use super::by_time::InOrder;
 use crate::aggregates::{Call, Function};
-use crate::codec::list;
+use crate::codec::{self, list};
 use crate::keyed::Context;
 use crate::state::{Cache, Scope, States, ValueState};
 
@@ -37,7 +37,12 @@ impl Lead {
 }
 
 impl InOrder for Lead {
-    fn add(&mut self, key: &[u8], _: i64, mut row: Vec<Value>, context: &mut Context) -> Result<()> {
+    fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
+        self.recent.prefetch(keys)
+    }
+
+    fn add(&mut self, key: &[u8], _: i64, row: &[u8], context: &mut Context) -> Result<()> {
+        let mut row = codec::to_row(row)?;
         let slot = self.recent.slot(Scope::of(key), &[])?;
         let mut recent = std::mem::take(self.recent.get_mut(slot));
         for (earlier, distance) in recent.iter_mut().rev().zip(1..) {

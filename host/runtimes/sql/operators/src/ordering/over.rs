@@ -1,11 +1,11 @@
 //! `OVER` in the order of time. Each row is followed by the results of its frame.
 
 use millrace::{Clock, Result};
-use sql_scalar::{Change, Value};
+use sql_scalar::Value;
 
 use super::by_time::InOrder;
 use crate::aggregates::{Aggregator, Call, Generations, check_sums};
-use crate::codec::{self, int};
+use crate::codec::{PartialDecoder, int};
 use crate::keyed::Context;
 use crate::sort_key::{leading_int, of_int};
 use crate::state::{Cache, Scope, Slot, SortedState, States, ValueState};
@@ -26,16 +26,23 @@ pub struct Over {
     partitions: ValueState,
     /// The rows in a bounded frame, under their time and a sequence number.
     rows: SortedState,
+    decoder: PartialDecoder,
+    /// The columns that the calls read, of the row that is being added or removed.
+    values: Vec<Value>,
 }
 
 impl Over {
     pub fn new(states: &mut States<'_, '_>, time: Time, frame: Frame, calls: &[Call]) -> Self {
+        let aggregator = Aggregator::new(states, calls, frame.preceding.is_some());
+        let decoder = PartialDecoder::new(aggregator.columns());
         Self {
             frame,
             clock: time.clock(),
-            aggregator: Aggregator::new(states, calls, frame.preceding.is_some()),
+            aggregator,
             partitions: ValueState::new(states, "partitions"),
             rows: SortedState::new(states, "frames"),
+            values: vec![Value::Null; decoder.width()],
+            decoder,
         }
     }
 
@@ -51,7 +58,8 @@ impl Over {
                 if self.frame.is_rows { int(&state[0]) > preceding } else { leading_int(key) + preceding < time }
             };
             let Some(entry) = self.rows.pop_if(scope, is_out)? else { return Ok(()) };
-            self.aggregator.add(scope, state, &codec::to_row(entry.value())?, -1)?;
+            self.decoder.read(entry.value(), &mut self.values)?;
+            self.aggregator.add(scope, state, &self.values, -1)?;
         }
         state.clear();
         Ok(())
@@ -59,14 +67,19 @@ impl Over {
 }
 
 impl InOrder for Over {
-    fn add(&mut self, key: &[u8], time: i64, row: Vec<Value>, context: &mut Context) -> Result<()> {
+    fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
+        if self.frame.preceding.is_some() {
+            self.rows.prefetch(keys)?;
+        }
+        self.partitions.prefetch(keys)
+    }
+
+    fn add(&mut self, key: &[u8], time: i64, row: &[u8], context: &mut Context) -> Result<()> {
         let scope = Scope::of(key);
         let slot = self.partitions.slot(scope, &[])?;
         if let Some(preceding) = self.frame.preceding {
             self.slide(scope, slot, time, preceding)?;
-            let mut encoded = Vec::new();
-            codec::encode(&row, &mut encoded);
-            self.rows.put(scope, [of_int(time), of_int(context.next_sequence())].as_flattened(), &[&encoded])?;
+            self.rows.put(scope, [of_int(time), of_int(context.next_sequence())].as_flattened(), &[row])?;
             if !self.frame.is_rows {
                 // The timer only frees a key that gets no more rows, so many rows can share one.
                 let step = preceding + 1;
@@ -78,7 +91,8 @@ impl InOrder for Over {
         let generation = may_expire.then(|| self.aggregator.generation(&mut self.partitions, slot, context));
         let scope = generation.as_ref().map_or(scope, |prefix| Scope { key, prefix });
         let state = self.partitions.get_or_nulls(slot, self.aggregator.width());
-        self.aggregator.add(scope, state, &row, 1)?;
+        self.decoder.read(row, &mut self.values)?;
+        self.aggregator.add(scope, state, &self.values, 1)?;
         if self.needs_peers() { Ok(()) } else { self.finish(key, row, context) }
     }
 
@@ -86,11 +100,15 @@ impl InOrder for Over {
         !self.frame.is_rows
     }
 
-    fn finish(&mut self, key: &[u8], mut row: Vec<Value>, context: &mut Context) -> Result<()> {
+    fn finish(&mut self, key: &[u8], row: &[u8], context: &mut Context) -> Result<()> {
         let slot = self.partitions.slot(Scope::of(key), &[])?;
-        check_sums(self.aggregator.sums_fit(self.partitions.get(slot)), context.sum_overflow)?;
-        self.aggregator.append_results(self.partitions.get(slot), &mut row);
-        context.output.push(Change::insert(&row))
+        let state = self.partitions.get(slot);
+        check_sums(self.aggregator.sums_fit(state), context.sum_overflow)?;
+        context.output.push_with([None, Some(row)], |row, out| {
+            out.encoded(row)?;
+            self.aggregator.write_results(state, out);
+            Ok(())
+        })
     }
 
     fn advance(&mut self, key: &[u8], time: i64, _: &mut Context) -> Result<()> {

@@ -212,7 +212,12 @@ impl Matcher {
 }
 
 impl InOrder for Matcher {
-    fn add(&mut self, key: &[u8], time: i64, row: Vec<Value>, context: &mut Context) -> Result<()> {
+    fn prefetch(&mut self, keys: &[&[u8]]) -> Result<()> {
+        self.runs.prefetch(keys)
+    }
+
+    fn add(&mut self, key: &[u8], time: i64, row: &[u8], context: &mut Context) -> Result<()> {
+        let row = codec::to_row(row)?;
         let slot = self.runs.slot(Scope::of(key), &[])?;
         let sequence = context.next_sequence();
         let mut fresh = vec![Value::Int(sequence), Value::Int(time)];

@@ -277,6 +277,17 @@ impl SortedState {
         }
     }
 
+    /// Returns whether a map has outgrown its value.
+    pub fn is_large(&mut self, scope: Scope<'_>) -> Result<bool> {
+        Ok(self.maps.find(scope)?.is_some_and(|slot| is_large(self.maps.get(slot))))
+    }
+
+    /// Returns the key at a position of a map, unless that is large.
+    pub fn small_key_at(&mut self, scope: Scope<'_>, position: usize) -> Result<Option<&[u8]>> {
+        let slot = self.maps.find(scope)?;
+        Ok(slot.and_then(|slot| self.small(slot)?.nth(position)).map(|(key, _)| key))
+    }
+
     pub fn first(&mut self, scope: Scope<'_>) -> Result<Option<Entry>> {
         let Some(slot) = self.maps.find(scope)? else { return Ok(None) };
         let map = self.maps.get(slot);
@@ -312,8 +323,18 @@ impl SortedState {
 
     /// Removes and returns the first entry if its key is due.
     pub fn pop_if(&mut self, scope: Scope<'_>, is_due: impl FnOnce(&[u8]) -> bool) -> Result<Option<Entry>> {
-        let due = self.first(scope)?.filter(|entry| is_due(entry.key()));
-        due.map(|entry| self.delete(scope, entry.key()).map(|()| entry)).transpose()
+        let Some(slot) = self.maps.find(scope)? else { return Ok(None) };
+        let map = self.maps.get(slot);
+        if is_large(map) {
+            let due = self.large.first(scope)?.filter(|entry| is_due(entry.key()));
+            return due.map(|entry| self.delete(scope, entry.key()).map(|()| entry)).transpose();
+        }
+
+        let first = places(map).find(|place| self.maps.backend.is_live(place.expiry));
+        let Some(due) = first.filter(|place| is_due(&map[place.key.clone()])) else { return Ok(None) };
+        let entry = self.first_within(slot, extent(&due));
+        self.maps.splice(slot, extent(&due), &[]);
+        Ok(entry)
     }
 
     /// Adds to the count of a key in a multiset, whose values are a count and `rest`. Returns `false` if there was
