@@ -8,6 +8,7 @@ mod over;
 mod partition;
 mod pattern;
 mod segments;
+mod tail;
 mod top;
 mod top_n;
 mod top_one;

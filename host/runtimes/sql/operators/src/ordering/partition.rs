@@ -54,14 +54,33 @@ impl Partitions {
     }
 
     pub fn read(&mut self, row: &[u8], context: &Context) -> Result<()> {
+        if self.takes_deletes {
+            return self.read_deletable(row);
+        }
+        self.read_order(row)?;
+        self.key.extend(of_int(context.next_sequence() * if self.newest_first { -1 } else { 1 }));
+        Ok(())
+    }
+
+    /// Like [`Self::read`], for an input with deletes.
+    pub fn read_deletable(&mut self, row: &[u8]) -> Result<()> {
+        self.read_order(row)?;
+        millrace::raw::append(&mut self.key, row);
+        Ok(())
+    }
+
+    #[inline]
+    fn read_order(&mut self, row: &[u8]) -> Result<()> {
         self.decoder.read(row, &mut self.row)?;
         sort_key::encode(&self.order, &self.row, &mut self.key);
-        if self.takes_deletes {
-            self.key.extend_from_slice(row);
-        } else {
-            self.key.extend(of_int(context.next_sequence() * if self.newest_first { -1 } else { 1 }));
-        }
         Ok(())
+    }
+
+    /// Returns whether a quick look shows that a row comes after the one at a position. It is for an input without deletes.
+    pub fn is_clearly_after(&mut self, scope: Scope<'_>, row: &[u8], position: usize) -> Result<bool> {
+        self.read_order(row)?;
+        // This key lacks its sequence number, so a row that ties does not count as later.
+        Ok(self.rows.small_key_at(scope, position)?.is_some_and(|other| compare(&self.key, other).is_gt()))
     }
 
     /// Adds or removes the row with a key. Returns `false` if there was none to remove.

@@ -64,6 +64,11 @@ impl Top {
         self.rows.len() >= KEPT_ROWS_MIN
     }
 
+    /// Returns the sort key of the last row, unless there is room for more.
+    pub fn last_if_full(&self) -> Option<&[u8]> {
+        self.rows.last().filter(|_| self.rows.len() == self.size).map(|last| last.0.key())
+    }
+
     pub fn rows(&self) -> Vec<Entry> {
         self.rows.iter().map(|ranked| ranked.0.clone()).collect()
     }

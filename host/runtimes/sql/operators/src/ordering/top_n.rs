@@ -4,12 +4,16 @@ use millrace::{Clock, Result};
 use sql_scalar::{Settings, Value};
 
 use super::partition::{Changes, Partitions, align, for_each_key};
+use super::tail::{Tail, Tails};
 use super::top::Top;
 use crate::codec::Record;
 use crate::keyed::{Context, Operator};
 use crate::sort_key::SortKey;
 use crate::state::{Cache, Entry, Scope, States, Summaries, are_equal};
 use crate::time::Time;
+
+/// A key gets a tail when a batch has this many of its records. Beginning one costs more than it saves a rare key.
+const TAIL_RECORDS_MIN: usize = 2;
 
 #[derive(Clone)]
 pub struct Ranks {
@@ -28,6 +32,7 @@ pub struct TopN {
     ranks: Ranks,
     partitions: Partitions,
     tops: Summaries<Top>,
+    tails: Tails,
 }
 
 impl TopN {
@@ -35,21 +40,35 @@ impl TopN {
         let window = ranks.window.as_ref().map(|(column, _)| *column);
         let mut partitions = Partitions::new(states, &ranks.order, window, input);
         partitions.newest_first = ranks.newest_first;
-        Self { ranks: ranks.clone(), partitions, tops: Summaries::default() }
+        Self { ranks: ranks.clone(), partitions, tops: Summaries::default(), tails: Tails::default() }
     }
 
     fn process_key(&mut self, key: &[u8], records: &[Record<'_>], context: &mut Context) -> Result<()> {
         let scope = Scope::of(key);
+        let records = self.skip_rows_below_top(scope, records)?;
+        if records.is_empty() {
+            return Ok(());
+        }
+
         let size = self.ranks.last as usize;
         let top = self.tops.take(key).map_or_else(|| Top::read(&mut self.partitions, scope, size), Ok)?;
-        let mut batch = Batch { scope, top, before: None, has_changes: false };
+        let mut tail = self.tails.take(key);
+        if tail.is_none() && records.len() >= TAIL_RECORDS_MIN && self.may_have_tails(context) {
+            tail = Tail::begin(&mut self.partitions, scope, &top)?;
+        }
+
+        let mut batch = Batch { scope, top, tail, before: None, has_changes: false };
         for (record, (row, weight)) in records.iter().flat_map(|record| record.weighted().map(move |row| (record, row)))
         {
             if (weight > 0 || record.after.is_none())
                 && let Some(displaced) = self.partitions.index.apply(record)?
+                && !batch.removes_from_tail(&displaced)
             {
                 self.partitions.read(&displaced, context)?;
                 self.apply(&mut batch, &displaced, -1)?;
+            }
+            if weight < 0 && batch.removes_from_tail(row) {
+                continue;
             }
             self.partitions.read(row, context)?;
             if let Some((column, zone)) = &self.ranks.window {
@@ -67,10 +86,40 @@ impl TopN {
         if batch.has_changes {
             self.finish(&mut batch, context)?;
         }
+        if let Some(mut tail) = batch.tail {
+            tail.tighten(&mut self.partitions, &batch.top)?;
+            self.tails.put(tail);
+        }
         if batch.top.is_worth_keeping() && !self.partitions.rows.expires() {
             self.tops.offer(key, batch.top);
         }
         Ok(())
+    }
+
+    /// Returns the records from the first one that may change the top. Without deletes, most do not, and it need not be read.
+    fn skip_rows_below_top<'a, 'r>(
+        &mut self,
+        scope: Scope<'_>,
+        mut records: &'a [Record<'r>],
+    ) -> Result<&'a [Record<'r>]> {
+        // A window has to count its late rows.
+        if self.partitions.takes_deletes || self.ranks.window.is_some() {
+            return Ok(records);
+        }
+
+        let last_position = (self.ranks.last as usize).saturating_sub(1);
+        while let [Record { before: None, after: Some(row), .. }, rest @ ..] = records
+            && self.partitions.is_clearly_after(scope, row, last_position)?
+        {
+            records = rest;
+        }
+        Ok(records)
+    }
+
+    /// Without deletes, no row below the top is kept. Rows that expire, or whose window closes, leave without a delete.
+    fn may_have_tails(&self, context: &Context) -> bool {
+        let leave_by_deletes = !self.partitions.rows.expires() && self.ranks.window.is_none();
+        self.partitions.takes_deletes && leave_by_deletes && context.held_bytes_max > 0
     }
 
     /// Returns whether a change of the top can change rows that stay in it.
@@ -82,6 +131,10 @@ impl TopN {
     fn apply(&mut self, batch: &mut Batch<'_>, row: &[u8], weight: i64) -> Result<bool> {
         let Partitions { rows, key, takes_deletes, .. } = &mut self.partitions;
         let takes_deletes = *takes_deletes;
+        if weight > 0 && batch.tail.as_mut().is_some_and(|tail| tail.insert(key, row)) {
+            return Ok(true);
+        }
+
         let reaches_top = batch.top.reaches(key);
         batch.has_changes |= takes_deletes || reaches_top;
         if takes_deletes && !rows.count(batch.scope, key, weight, row)? {
@@ -95,10 +148,21 @@ impl TopN {
             if weight > 0 {
                 batch.top.insert(entry, takes_deletes);
             } else {
-                batch.top.remove(entry, &mut self.partitions, batch.scope)?;
+                self.remove_from_top(batch, entry)?;
             }
         }
         Ok(true)
+    }
+
+    fn remove_from_top(&mut self, Batch { scope, top, tail, .. }: &mut Batch<'_>, entry: Entry) -> Result<()> {
+        let partitions = &mut self.partitions;
+        let has_successor = tail.as_ref().map_or(Ok(true), |tail| tail.has_reserve(partitions, top))?;
+        let Some(needed) = tail.take_if(|_| !has_successor) else { return top.remove(entry, partitions, *scope) };
+
+        needed.store(partitions)?;
+        top.remove(entry, partitions, *scope)?;
+        *tail = Tail::begin(partitions, *scope, top)?;
+        Ok(())
     }
 
     fn finish(&mut self, Batch { scope, top, before, .. }: &mut Batch<'_>, context: &mut Context) -> Result<()> {
@@ -171,9 +235,17 @@ impl TopN {
 struct Batch<'a> {
     scope: Scope<'a>,
     top: Top,
+    tail: Option<Tail>,
     /// The whole top before its first change, if that is needed.
     before: Option<Vec<Entry>>,
     has_changes: bool,
+}
+
+impl Batch<'_> {
+    #[inline]
+    fn removes_from_tail(&mut self, row: &[u8]) -> bool {
+        self.tail.as_mut().is_some_and(|tail| tail.remove(row))
+    }
 }
 
 fn is_same(one: Option<&Entry>, other: Option<&Entry>) -> bool {
@@ -194,6 +266,14 @@ impl Operator for TopN {
         self.tops.take(key);
         self.partitions.rows.clear(Scope::of(key))?;
         self.emit(&[], &top, context)
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.tails.bytes
+    }
+
+    fn store_held(&mut self) -> Result<()> {
+        self.tails.store(&mut self.partitions)
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
