@@ -27,6 +27,9 @@ SLIDING = "TABLE({}(TABLE t, DESCRIPTOR(ts), INTERVAL '1' SECOND, INTERVAL '5' S
 DISTINCT = "SELECT k, COUNT(DISTINCT v % 300), COUNT(*) FROM"
 COLLECTED = "SELECT CARDINALITY(ARRAY_AGG(v)), CAST(2 * PERCENTILE(v, 0.5) AS INT), COALESCE(COLLECT(v > 500)[TRUE], 0) FROM"
 COLLECTED_BY_DUCKDB = "SELECT COUNT(*), CAST(2 * median(v) AS INT), COUNT(*) FILTER (v > 500) FROM"
+MOVING = "SELECT k, i, COUNT(*) OVER (PARTITION BY k ORDER BY {} PRECEDING) FROM t"
+FIRST = "SELECT k, v, ms FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY k, v ORDER BY {}) = 1"
+NEARBY = "SELECT a.k, a.i, b.i FROM t a LEFT JOIN t b ON a.v = b.v + 1 AND {}"
 # Each has three integers. DuckDB's form follows, if it differs.
 QUERIES = [
     ["SELECT v % 50, COUNT(DISTINCT v), SUM(v) FROM t GROUP BY v % 50"],
@@ -44,6 +47,14 @@ QUERIES = [
         f"{DISTINCT} {SLIDING.format('CUMULATE')}",
         f"{DISTINCT} t, range(5) ends(j) WHERE ms // 1000 % 5 <= j GROUP BY k, ms // 5000, j",
     ],
+    [
+        f"{DISTINCT} TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '5' SECOND)) GROUP BY k, window_start, window_end",
+        f"{DISTINCT} t GROUP BY k, ms // 5000",
+    ],
+    [MOVING.format("ts RANGE INTERVAL '1' SECOND"), MOVING.format("ms RANGE 1000")],
+    [FIRST.format("ts"), FIRST.format("ms")],
+    [NEARBY.format("b.ts BETWEEN a.ts AND a.ts + INTERVAL '3' SECOND"), NEARBY.format("b.ms BETWEEN a.ms AND a.ms + 3000")],
+    ["SELECT v % 3, v, SUM(i) FROM t GROUP BY v QUALIFY ROW_NUMBER() OVER (PARTITION BY v % 3 ORDER BY SUM(i) DESC, v) <= 3"],
 ]
 # These come last, and have a time to live.
 EXPIRING = [

@@ -55,7 +55,7 @@ pub fn fold(changes: &[String]) -> Result<String> {
 }
 
 /// Reads what the host's sources would, and also returns the number of lines.
-fn with_inputs(script: &Script, mut options: PipelineOptions) -> Result<(PipelineOptions, usize)> {
+pub fn with_inputs(script: &Script, mut options: PipelineOptions) -> Result<(PipelineOptions, usize)> {
     let program = Program::build(|env, _| script.build(env), &[], 1)?;
     let mut sources = BTreeMap::new();
     for node in &program.graph().nodes {

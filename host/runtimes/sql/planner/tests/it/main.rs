@@ -7,6 +7,7 @@ mod changes;
 mod engine;
 mod errors;
 mod expiry;
+mod held;
 mod idleness;
 mod invalid_times;
 mod large;
