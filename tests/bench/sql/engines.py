@@ -110,10 +110,11 @@ class Millrace:
         # Linux's clock of another process's processor time.
         return time.clock_gettime(~self.cluster.pid << 3 | 2)
 
-    def job_seconds(self, text: str, parallelism: int = 1) -> tuple[float, float]:
+    def job_seconds(self, text: str, parallelism: int = 1, checkpoint_interval: str = "") -> tuple[float, float]:
         """Returns the processor time of a script, and the elapsed time."""
         script = write(self.folder / "job.sql", text, {})
-        options = [f"-Dexecution.checkpointing.interval={JOB_CHECKPOINT_INTERVAL}", "-Drestart-strategy.type=none"]
+        interval = checkpoint_interval or JOB_CHECKPOINT_INTERVAL
+        options = [f"-Dexecution.checkpointing.interval={interval}", "-Drestart-strategy.type=none"]
         before = self.processor_seconds()
         began = time.monotonic()
         call(self.cluster.binary, "sql", "-m", self.cluster.address, "-p", str(parallelism), "-f", script, *options)

@@ -5,6 +5,8 @@ Usage: just bench-sql [OPTIONS] [QUERY...]
 The parts:
   files     JSON, CSV or Parquet in a file -> filter, reshape, window or join -> JSON lines in a file
   untidy    the jobs on JSON, with spaces, escapes, nested and missing fields, and keys in random order
+  everyday  queries with strings, casts, JSON paths, deduplication, OVER, top-N, outer and interval joins, and other outputs
+  deployed  twelve of those with ten times the input and a checkpoint every second; only if it is named
   topics    the four jobs on JSON, from Kafka to Kafka; needs Maven
   state     GROUP BY and a join over up to a million scattered keys
   shapes    queries whose cost per row must not depend on the size of a group, at one size and at ten times that size
@@ -36,7 +38,7 @@ import delay
 from aggregates import FUNCTIONS
 from check import check
 from engines import Flink, Millrace, call
-from jobs import Jobs
+from jobs import OTHER, Jobs
 from subjects import standalone
 from suite import HERE, QUERIES, Query, variables
 
@@ -48,7 +50,8 @@ RATE = 10_000
 DIFFERENCE_S_MIN = 0.1
 # On a shared machine, one round can be off by half.
 ROUNDS = 3
-PARTS = ["files", "untidy", "topics", "state", "shapes", "growth", "subtasks", "calls", "delay", "nexmark"]
+PARTS = ["files", "untidy", "everyday", "topics", "state", "shapes", "growth", "subtasks", "calls", "delay", "nexmark"]
+LONG_PARTS = ["deployed", "large"]
 STATELESS = {"q0", "q1", "q2", "q10", "q13", "q14", "q21", "q22"}
 
 
@@ -67,13 +70,14 @@ def rates_of(engines: list[Flink | Millrace | None], query: Query, folder: Path,
     return [(events - events // 4) / each if each >= DIFFERENCE_S_MIN else None for each in differences]
 
 
-def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query], folder: Path, rounds: int) -> None:
-    print("\n| query | events | Flink | Millrace | ratio |\n| --- | ---: | ---: | ---: | ---: |")
+def measure(rival: Flink | Millrace | None, millrace: Millrace | None, queries: list[Query], folder: Path, rounds: int) -> None:
+    rival_name = OTHER if isinstance(rival, Millrace) else "Flink"
+    print(f"\n| query | events | {rival_name} | Millrace | ratio |\n| --- | ---: | ---: | ---: | ---: |")
     ratios = {}
     failures = []
     for query in queries:
         count = query.events
-        engines = [flink if query.runs_on_flink else None, millrace]
+        engines = [rival if query.runs_on_flink or isinstance(rival, Millrace) else None, millrace]
         try:
             rates = rates_of(engines, query, folder, count, rounds)
         except RuntimeError as error:
@@ -90,7 +94,7 @@ def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query]
         print(f"| {query.name} {query.about} | {count:,} | {' | '.join(cells)} |", flush=True)
     if ratios:
         below = ", ".join(name for name, ratio in ratios.items() if ratio < 1) or "none"
-        print(f"\nGeometric mean of {len(ratios)} ratios: {geometric_mean(ratios.values()):.2f}. Below Flink: {below}.")
+        print(f"\nGeometric mean of {len(ratios)} ratios: {geometric_mean(ratios.values()):.2f}. Below 1: {below}.")
     if failures:
         sys.exit("\n".join(failures))
 
@@ -99,13 +103,15 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("queries", nargs="*", metavar="QUERY", help="q0 to q22; by default all")
     parser.add_argument(
-        "--part", action="append", choices=[*PARTS, "large"], help="by default all but large, unless a query is named"
+        "--part", action="append", choices=PARTS + LONG_PARTS, help="by default all but the long ones, unless a query is named"
     )
+    parser.add_argument("--case", action="append", default=[], help="limits the parts everyday and deployed")
     parser.add_argument("--function", action="append", default=[], choices=FUNCTIONS, help="limits the part growth")
     parser.add_argument("--rounds", type=int, default=ROUNDS)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="compare the final rows of a short run instead")
     mode.add_argument("--engine", choices=["flink", "millrace"], help="measure only this one")
+    mode.add_argument("--against", type=Path, metavar="BINARY", help="compare with another binary instead of Flink")
     parser.add_argument("--events", type=int, help="by default, each query has its own number")
     parser.add_argument("--millrace", type=Path, default=ROOT / "target/release/millrace", help="the binary of the cluster")
     parser.add_argument("--builder", type=Path, help="another binary that builds the bundles")
@@ -118,11 +124,15 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def measure_jobs(jobs: Jobs, parts: list[str], functions: list[str]) -> None:
+def measure_jobs(jobs: Jobs, parts: list[str], functions: list[str], cases: list[str]) -> None:
     if "files" in parts:
         jobs.files()
     if "untidy" in parts:
         jobs.untidy()
+    if "everyday" in parts:
+        jobs.everyday(cases, is_deployed=False)
+    if "deployed" in parts:
+        jobs.everyday(cases, is_deployed=True)
     if "topics" in parts:
         jobs.topics(ROOT / "target/release/millrace-test-server")
     if "state" in parts:
@@ -143,13 +153,20 @@ def main() -> None:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=WORK)))
         flink = None
         millrace = None
+        other = None
         if options.engine != "flink":
             checkpoints = f"-Dexecution.checkpointing.dir={(folder / 'checkpoints').as_uri()}"
             cluster = stack.enter_context(
                 standalone(options.millrace, folder / "cluster", "--slots=2", checkpoints, port=options.port)
             )
             millrace = Millrace(WORK, cluster, (options.builder or options.millrace).resolve())
-        if options.engine != "millrace":
+        if options.against:
+            checkpoints = f"-Dexecution.checkpointing.dir={(folder / 'other-checkpoints').as_uri()}"
+            cluster = stack.enter_context(standalone(options.against, folder / "other-cluster", "--slots=2", checkpoints))
+            # Its bundles contain its own SQL runtime.
+            (WORK / "other").mkdir(exist_ok=True)
+            other = Millrace(WORK / "other", cluster, options.against.resolve())
+        elif options.engine != "millrace":
             if "topics" in options.part:
                 copy = ["dependency:copy-dependencies", f"-DoutputDirectory={folder / 'flink'}"]
                 call("mvn", "--batch-mode", "--quiet", *copy, folder=HERE.parent / "flink")
@@ -162,13 +179,13 @@ def main() -> None:
         if millrace and "calls" in options.part:
             calls.measure(millrace, folder, options.rounds)
         if millrace and set(options.part) - {"calls", "delay", "nexmark", "large"}:
-            measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part, options.function)
+            measure_jobs(Jobs(millrace, other, flink, folder, options.rounds), options.part, options.function, options.case)
         queries = [replace(query, events=options.events or query.events) for query in queries]
         if "nexmark" in options.part:
-            measure(flink, millrace, queries, folder, options.rounds)
+            measure(other or flink, millrace, queries, folder, options.rounds)
         if "large" in options.part:
             large = [replace(query, events=10 * query.events) for query in queries if query.name not in STATELESS]
-            measure(flink, millrace, large, folder, options.rounds)
+            measure(other or flink, millrace, large, folder, options.rounds)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,13 @@ ORDERS = (
     "ts TIMESTAMP(3), url STRING, note STRING"
 )
 CUSTOMERS = "id BIGINT, name STRING, segment STRING"
+# With these options, both engines write each format in the same way.
+FORMAT_OPTIONS = {
+    "json": "'json.encode.decimal-as-plain-number' = 'true'",
+    "debezium-json": "'debezium-json.encode.decimal-as-plain-number' = 'true'",
+    "csv": "'csv.write-bigdecimal-in-scientific-notation' = 'false'",
+    "parquet": "'parquet.compression' = 'snappy'",
+}
 
 
 @dataclass(frozen=True)
@@ -28,6 +35,10 @@ class Case:
     runs_on_flink: bool = True
     # The address of Kafka, if the job reads and writes topics.
     broker: str = ""
+    # The format of the results, unless they are changes.
+    output_format: str = "json"
+    # The interval of Millrace's checkpoints, if the job takes them as a deployment does.
+    checkpoint_interval: str = ""
 
 
 def struct(columns: str) -> dict[str, str]:
@@ -215,11 +226,11 @@ def shape_cases(scale: int) -> list[Case]:
 
 def script(case: Case, output: Path) -> str:
     """On Kafka, the results go to a topic with the name of `output`."""
-    form = "debezium-json" if case.has_changes else "json"
+    form = "debezium-json" if case.has_changes else case.output_format
     columns = ", ".join(f"`{name}` {kind}" for name, kind in struct(case.columns).items()).replace("TIMESTAMP", "TIMESTAMP(3)")
     target = topic(output.name, case.broker) if case.broker else f"'connector' = 'filesystem', 'path' = '{output}'"
     return f"""{case.tables}
-        CREATE TABLE results ({columns}) WITH ({target}, 'format' = '{form}', '{form}.encode.decimal-as-plain-number' = 'true');
+        CREATE TABLE results ({columns}) WITH ({target}, 'format' = '{form}', {FORMAT_OPTIONS[form]});
         INSERT INTO results {case.query};\n"""
 
 
@@ -231,7 +242,11 @@ def digest(db: duckdb.DuckDBPyConnection, case: Case, output: Path, has_changes:
     fields = struct(case.columns)
     row = f"STRUCT({', '.join(f'{chr(34)}{name}{chr(34)} {kind}' for name, kind in fields.items())})"
     columns = {"before": row, "after": row} if has_changes else fields
-    read = f"read_json({files}, format = 'newline_delimited', columns = {columns})"
+    read = {
+        "json": f"read_json({files}, format = 'newline_delimited', columns = {columns})",
+        "csv": f"read_csv({files}, header = false, columns = {columns})",
+        "parquet": f"read_parquet({files})",
+    }[case.output_format]
     if has_changes:
         weights = {"before": -1, "after": 1}
         sides = [f"SELECT {weights[side]} AS weight, {side}.* FROM {read} WHERE {side} IS NOT NULL" for side in weights]
