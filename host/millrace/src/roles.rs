@@ -8,6 +8,7 @@ mod kubernetes;
 mod log_fields;
 mod machine;
 mod members;
+mod mounts;
 mod native;
 mod own_key;
 mod reserved;

@@ -29,3 +29,23 @@ async fn windows_and_commits_go_on_under_the_next_leader() -> Result<()> {
     assert!(attempts.iter().all(|(attempt, _)| *attempt == 0), "{attempts:?}");
     query.is_exact(&cluster).await
 }
+
+#[tokio::test]
+async fn a_job_keeps_its_state_when_the_next_leader_has_another_checkpoint_directory() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut cluster = Processes::start(folder.path(), 1, 1, &["--file-root", "/"]).await?;
+    // State that is stored in the checkpoint's metadata does not depend on the directory.
+    let options = [&OPTIONS[..], &[("execution.checkpointing.data-inline-threshold", "0")]].concat();
+    let query = Query::start(&cluster, folder.path(), "q5", 1, &options).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
+
+    let moved = format!("-Dexecution.checkpointing.dir={}", folder.path().join("moved").display());
+    cluster.replace_job_managers_with(&[&moved])?;
+    cluster.wait_running(&query.job).await?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
+
+    cluster.kill_task_manager(0)?;
+    cluster.add_task_manager()?;
+    query.wait_for_checkpoints(&cluster, 2).await?;
+    query.is_exact(&cluster).await
+}

@@ -74,6 +74,7 @@ pub use job::run_settings::{
 pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;
 pub use leadership::lead::Lead;
+pub use leadership::mount_points::{MOUNTS_FILE, MountPoints};
 pub use mandates::{Mandates, check_mandate, within_mandate};
 pub use millrace_job_core::{
     AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use millrace_connector_api::AccessPolicy;
 use millrace_graph::GraphLimits;
@@ -15,6 +15,7 @@ use millrace_tls::PeerTls;
 use millrace_types::{CrashPoints, OptionValue, Quota, SandboxLimits, Setting, StateBackendKind, parse_quota};
 
 use crate::admin_token::AdminToken;
+use crate::leadership::mount_points::MountPoints;
 use crate::monitoring::flame_graphs::FlameOptions;
 use crate::monitoring::traces::TraceOptions;
 use crate::resources::driver::{ResourceDriver, Supervisor};
@@ -49,6 +50,10 @@ pub struct JobManagerOptions {
     pub checkpoint_dir: StorageLocation,
     /// Where the members of a group leave their notes in that folder, if it may have a mount of its own.
     pub checkpoint_landmark: Option<BlobStore>,
+    /// Folders that running jobs still use, because they started before `checkpoint_dir` was changed.
+    pub former_checkpoint_dirs: Arc<Mutex<Vec<StorageLocation>>>,
+    /// The mounts of the configured folders.
+    pub mount_points: Option<Arc<MountPoints>>,
     /// The folder with a subfolder for each tenant, for its streams, savepoints and perhaps files.
     pub tenants_dir: StorageLocation,
     /// The quotas that a new tenant gets, unless its request overrides them.
@@ -325,6 +330,8 @@ impl Default for JobManagerOptions {
             storage: StorageAccess::default(),
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
             checkpoint_landmark: None,
+            former_checkpoint_dirs: Arc::default(),
+            mount_points: None,
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
             default_quotas: BTreeMap::new(),
             checkpoint_interval_ms_min: 0,

@@ -19,7 +19,7 @@ use crate::cli::{self, JobManagerArgs};
 use crate::commands::build::local_runtimes;
 use crate::config::{self, Configuration};
 use crate::progress::println_stdout;
-use crate::roles::{block_on, folder, machine, members, native, own_key, sandbox, setup, stop_signal, tokens};
+use crate::roles::{block_on, folder, machine, members, mounts, native, own_key, sandbox, setup, stop_signal, tokens};
 
 pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
     let plan = Plan::with(&options.common, |configuration| join_group(configuration, options))?;
@@ -149,6 +149,10 @@ impl Core {
             tracing::warn!("{warning}");
         }
         let storage = setup::storage(configuration, data_dir.to_owned())?;
+        let restore_marker = millrace_metadata::restore_marker(&of_metadata.path);
+        mounts::check_restored(configuration, &restore_marker)?;
+        let mount_points = mounts::check(configuration, data_dir, &storage)?;
+
         of_metadata.is_first_run = members::note_run(configuration, &storage, &of_metadata).await?;
         let (metadata, handle) = MetadataService::open(&of_metadata)?;
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
@@ -157,7 +161,8 @@ impl Core {
         options.checkpoint_landmark =
             members::guard_checkpoints(configuration, &options.storage, of_metadata.member).await?;
         options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
-        options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
+        options.restore_marker = Some(restore_marker);
+        options.mount_points = Some(mount_points);
         options.shipped_runtime =
             if start.uses_cached_runtimes { local_runtimes::packaged_or_cached } else { local_runtimes::packaged };
         options.crash_points = start.crash_points;

@@ -167,17 +167,10 @@ pub(crate) async fn guard_checkpoints(
     let landmark = root.join(CHECKPOINT_LANDMARK);
     storage.guard_mount(root, &landmark);
 
-    match storage.blobs(&StorageLocation::Local(landmark)) {
-        Ok(notes) => {
-            if_answered(notes.note_member(member)).await;
-            Ok(Some(notes))
-        }
-        // The group still needs this member's vote. The guard refuses the directory until it is mounted.
-        Err(error) => {
-            tracing::warn!(%error, "the checkpoint directory cannot be written: mount it on this machine");
-            Ok(None)
-        }
-    }
+    let notes = storage.blobs(&StorageLocation::Local(landmark));
+    let notes = notes.with_context(|| format!("cannot write to {location}: mount it on this machine"))?;
+    if_answered(notes.note_member(member)).await;
+    Ok(Some(notes))
 }
 
 /// A JobManager starts even while the shared storage is down.

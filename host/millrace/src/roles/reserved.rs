@@ -17,6 +17,7 @@ pub(crate) const TENANTS: &str = "_tenants";
 const IN_DATA_DIR: Contents = Contents::Named(&[
     "metadata.redb",
     "metadata.redb.new",
+    millrace_jobmanager::MOUNTS_FILE,
     KEY_FILE,
     NEW_KEY_FILE,
     TENANTS,

@@ -8,6 +8,7 @@
 //! - Of the cluster's own folders, a client can name only its tenant's part of those for checkpoints and savepoints.
 
 use std::path::Path;
+use std::sync::PoisonError;
 
 use millrace_connector_api::{Contents, FileRoots};
 use millrace_storage::{METADATA_FILE, StorageLocation};
@@ -114,7 +115,9 @@ pub(crate) async fn restore_folder(
             RestoreFolder { location: check_length(location)?, own_only: false }
         }
         Err(refused) => {
-            let configured = [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).collect::<Vec<_>>();
+            let former = options.former_checkpoint_dirs.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let configured: Vec<_> =
+                [&options.checkpoint_dir].into_iter().chain(&options.savepoint_dir).chain(&former).collect();
             RestoreFolder { location: check_length(within(folder, configured).await.ok_or(refused)?)?, own_only: true }
         }
     };

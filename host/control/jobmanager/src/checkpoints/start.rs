@@ -1,7 +1,7 @@
 //! The state that a job starts from: a savepoint or retained checkpoint that its run names, or its own newest
 //! checkpoint.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use millrace_job_core::{StartFrom, StoredCheckpoint, counted};
 use millrace_metadata_core::JobRecord;
@@ -26,6 +26,42 @@ pub(crate) async fn checkpoint_folder(
         None => checkpoint_folders::of_tenant(&options.checkpoint_dir, tenant),
     };
     Ok(parent.join(&job.to_string()))
+}
+
+/// Returns the folder for the checkpoints of a job that has run before. A job keeps its folder when the cluster's option
+/// changes, because its checkpoints refer to files there, and so do the tasks that a new leader adopts.
+pub(crate) async fn resumed_checkpoint_folder(
+    options: &JobManagerOptions,
+    settings: &RunSettings,
+    tenant: &TenantId,
+    record: &JobRecord,
+) -> Result<StorageLocation, DispatcherError> {
+    let job = record.submission.id;
+    let configured = checkpoint_folder(options, settings, (tenant, job)).await?;
+
+    // A savepoint, or a checkpoint that the job has claimed from another job, is not in the job's folder.
+    let mut retained =
+        record.checkpoints.iter().rev().filter_map(|pointer| StorageLocation::parse(&pointer.folder).ok());
+    let Some(newest) = retained.find(|folder| folder.parent().name() == Some(&job.to_string())) else {
+        return Ok(configured);
+    };
+    let own = newest.parent();
+    if own == configured || settings.checkpoint_dir().is_some() {
+        return Ok(configured);
+    }
+
+    // The operator may have copied the files to the new directory.
+    let copy = configured.join(newest.name().unwrap_or_default());
+    if checkpoint_files::read_foreign(&options.storage, &copy).await.is_ok() {
+        return Ok(configured);
+    }
+
+    tracing::warn!(%job, folder = %own, "a job keeps its former checkpoint directory until it is stopped and started again");
+    let mut former = options.former_checkpoint_dirs.lock().unwrap_or_else(PoisonError::into_inner);
+    if !former.contains(&own.parent()) {
+        former.push(own.parent());
+    }
+    Ok(own)
 }
 
 /// Reads the savepoint or retained checkpoint that a client named.

@@ -11,6 +11,7 @@ use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageAccess, StorageLocation,
 use millrace_types::ProtocolVersion;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::leadership::mount_points::MountPoints;
 use crate::options::JobManagerOptions;
 use crate::probes::PROBE_INTERVAL;
 
@@ -23,7 +24,7 @@ const WRITE_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 /// A smaller group may have grown from a single JobManager, which leaves no note in the storage.
 const MEMBERS_WITH_NOTES_MIN: usize = 3;
 
-/// How long an elected member without the shared directory waits to hear that another member has it.
+/// How long an elected member without the checkpoint directory waits to hear that another member has it.
 const MOUNT_NEWS_WAIT: Duration = Duration::from_secs(10);
 
 /// Cheap to clone.
@@ -37,6 +38,7 @@ struct Inner {
     /// The checkpoints' location, if they are in another bucket than the blobs.
     checkpoints: Option<StorageLocation>,
     checkpoint_landmark: Option<BlobStore>,
+    mount_points: Option<Arc<MountPoints>>,
     metadata: MetadataHandle,
     /// The time and the problem of the last probe.
     last: Mutex<Option<(Instant, Option<String>)>>,
@@ -61,6 +63,7 @@ impl OwnStorage {
             probe: StorageProbe::new(&options.storage),
             checkpoints: bucket.map(|_| options.checkpoint_dir.clone()),
             checkpoint_landmark: options.checkpoint_landmark.clone(),
+            mount_points: options.mount_points.clone(),
             blobs,
             metadata,
             last: Mutex::default(),
@@ -69,13 +72,16 @@ impl OwnStorage {
         }))
     }
 
-    /// Probes regularly while the group has other members.
+    /// Probes regularly while the group has other members. A single JobManager only follows its mounts, which costs no
+    /// request.
     pub(crate) async fn watch(&self) {
         loop {
             let next = Instant::now() + PROBE_INTERVAL;
             if self.0.metadata.status().members.len() > 1 {
                 let _probing = self.0.probing.lock().await;
                 self.probe().await;
+            } else if let Err(problem) = self.check_mounts().await {
+                tracing::debug!(problem, "a mount is missing");
             }
             tokio::time::sleep_until(next).await;
         }
@@ -107,15 +113,16 @@ impl OwnStorage {
         self.0.probe.exists(file).await == Some(false) && !self.fails_now().await
     }
 
-    /// Waits while only other members have the shared directory, which ends with a mount or a handover. A leader would find
-    /// the jobs' files missing, and acknowledge records that nobody else can read.
+    /// Waits while this member lacks the shared directory, which ends with a mount or a handover. A leader would find the
+    /// jobs' files missing, and acknowledge records that nobody else can read.
     pub(crate) async fn wait_for_mount(&self) {
         let is_healthy = |it: &MemberStatus| it.reachable == Some(true) && it.storage_problem.is_none();
         let began = Instant::now();
         while self.lacks_mount().await {
             let group = self.0.metadata.status();
             let other_has_it = group.members.iter().any(|member| member.id != group.member && is_healthy(member));
-            if !other_has_it && began.elapsed() >= MOUNT_NEWS_WAIT {
+            // Jobs without checkpoints can run although nobody has the checkpoint directory.
+            if !other_has_it && began.elapsed() >= MOUNT_NEWS_WAIT && !self.is_unshared(&self.0.blobs).await {
                 return;
             }
             sleep(PROBE_INTERVAL / 10).await;
@@ -143,6 +150,7 @@ impl OwnStorage {
     }
 
     async fn find_problem(&self) -> Result<(), String> {
+        self.check_mounts().await?;
         for store in self.stores_with_notes() {
             self.probe_store(store).await?;
         }
@@ -150,6 +158,15 @@ impl OwnStorage {
             self.0.probe.probe(checkpoints).await?;
         }
         self.probe_writing().await
+    }
+
+    async fn check_mounts(&self) -> Result<(), String> {
+        let Some(mount_points) = self.0.mount_points.clone() else { return Ok(()) };
+        match timeout(PROBE_TIMEOUT, tokio::task::spawn_blocking(move || mount_points.check())).await {
+            Ok(Ok(checked)) => checked,
+            // The probe of the directory itself reports a file server that does not answer.
+            Ok(Err(_)) | Err(_) => Ok(()),
+        }
     }
 
     /// Returns the stores in which every member has left a note.
@@ -166,7 +183,10 @@ impl OwnStorage {
         let location = store.location();
         let identity = self.0.probe.probe(location).await?;
         if self.is_unshared(store).await {
-            return Err(format!("{location} has no files of the other members: mount the shared directory there"));
+            return Err(format!(
+                "{location} has no files of the other members: mount the shared directory there, or restart them if it is \
+                 new"
+            ));
         }
 
         // Only the notes of other members prove that it is the shared directory.

@@ -146,7 +146,7 @@ async fn spec_of(
         )
     };
     let settings = RunSettings::parse(&submission.settings).map_err(unusable)?;
-    let folder = start::checkpoint_folder(options, &settings, (tenant, submission.id)).await.map_err(unusable)?;
+    let folder = start::resumed_checkpoint_folder(options, &settings, tenant, record).await.map_err(unusable)?;
     let (restored, lost) = start::retained(&options.storage, record).await?;
     let start_from = match start::start_from(options, tenant, &settings).await {
         Err(DispatcherError::Unavailable(reason)) if restored.is_empty() => {
