@@ -2,6 +2,7 @@
 
 mod copy;
 mod read;
+mod utf8;
 mod vector;
 mod write;
 
@@ -12,6 +13,8 @@ pub(crate) use copy::{
 };
 pub(crate) use read::Place;
 pub use read::{BatchError, BatchReader, Row, Rows};
+#[doc(hidden)]
+pub use utf8::utf8;
 pub(crate) use vector::Vector;
 pub use write::BatchWriter;
 

@@ -23,6 +23,8 @@ mod heap;
 pub mod host;
 #[cfg(feature = "http")]
 pub mod http;
+#[doc(hidden)]
+pub mod json_tokens;
 pub mod net;
 mod offered;
 #[doc(hidden)]

@@ -5,9 +5,9 @@
 use std::sync::LazyLock;
 
 use millrace_tests::fuzz_targets::{self, FuzzTarget};
-use millrace_tests::{fuzz_files, fuzz_formats, fuzz_jobs};
+use millrace_tests::{fuzz_files, fuzz_formats, fuzz_jobs, fuzz_records};
 
-const TARGETS: [(&str, FuzzTarget); 20] = [
+const TARGETS: [(&str, FuzzTarget); 21] = [
     ("avro", fuzz_formats::avro),
     ("batch", fuzz_targets::batch),
     ("bundle", fuzz_targets::bundle),
@@ -28,6 +28,7 @@ const TARGETS: [(&str, FuzzTarget); 20] = [
     ("protobuf", fuzz_formats::protobuf),
     ("request-head", millrace_rest::fuzzing::request_head),
     ("run-options", millrace_jobmanager::fuzzing::run_options),
+    ("rust-json", fuzz_records::rust_json),
 ];
 
 static TARGET: LazyLock<FuzzTarget> = LazyLock::new(|| {

@@ -19,6 +19,7 @@ pub mod follower;
 pub mod fuzz_files;
 pub mod fuzz_formats;
 pub mod fuzz_jobs;
+pub mod fuzz_records;
 pub mod fuzz_targets;
 pub mod hosted;
 pub mod jobs;

@@ -1,7 +1,10 @@
 //! A 16-byte vector: a SIMD register in guests, and a plain integer in native tests.
 
 #[cfg(target_feature = "simd128")]
-use std::arch::wasm32::{u8x16_bitmask, u8x16_eq, u8x16_splat, u8x16_swizzle, v128, v128_or};
+use std::arch::wasm32::{
+    i8x16_lt, i8x16_splat, u8x16_bitmask, u8x16_eq, u8x16_gt, u8x16_lt, u8x16_splat, u8x16_sub, u8x16_swizzle, v128,
+    v128_or, v128_xor,
+};
 
 #[cfg(target_feature = "simd128")]
 #[derive(Clone, Copy)]
@@ -52,6 +55,33 @@ impl Vector {
         let controls = u8x16_swizzle(Self::load(&table).0, self.0);
         u8x16_bitmask(v128_or(controls, u8x16_eq(self.0, u8x16_splat(b' '))))
     }
+
+    /// Returns a bit mask of the quotes, backslashes and control characters.
+    #[inline(always)]
+    pub fn string_stops(self) -> u16 {
+        let quotes_and_controls = u8x16_lt(self.with_quote_after_controls(), u8x16_splat(0x21));
+        u8x16_bitmask(v128_or(quotes_and_controls, u8x16_eq(self.0, u8x16_splat(b'\\'))))
+    }
+
+    /// Like [`Self::string_stops`], and also marks the bytes above 127.
+    #[inline(always)]
+    pub fn string_stops_or_not_ascii(self) -> u16 {
+        // As signed numbers, those bytes are below all others.
+        let marked = i8x16_lt(self.with_quote_after_controls(), i8x16_splat(0x21));
+        u8x16_bitmask(v128_or(marked, u8x16_eq(self.0, u8x16_splat(b'\\'))))
+    }
+
+    /// Swaps the quote and the space, so that one comparison finds both quotes and control characters.
+    #[inline(always)]
+    fn with_quote_after_controls(self) -> v128 {
+        v128_xor(self.0, u8x16_splat(b'"' ^ b' '))
+    }
+
+    /// Returns a bit mask of the bytes that are not decimal digits.
+    #[inline(always)]
+    pub fn not_digits(self) -> u16 {
+        u8x16_bitmask(u8x16_gt(u8x16_sub(self.0, u8x16_splat(b'0')), u8x16_splat(9)))
+    }
 }
 
 #[cfg(not(target_feature = "simd128"))]
@@ -76,6 +106,24 @@ impl Vector {
     #[inline(always)]
     pub fn equal_to(self, byte: u8) -> u16 {
         self.mask(|other| other == byte)
+    }
+
+    /// Returns a bit mask of the quotes, backslashes and control characters.
+    #[inline(always)]
+    pub fn string_stops(self) -> u16 {
+        self.mask(|byte| matches!(byte, b'"' | b'\\' | ..b' '))
+    }
+
+    /// Like [`Self::string_stops`], and also marks the bytes above 127.
+    #[inline(always)]
+    pub fn string_stops_or_not_ascii(self) -> u16 {
+        self.mask(|byte| matches!(byte, b'"' | b'\\' | ..b' ' | 128..))
+    }
+
+    /// Returns a bit mask of the bytes that are not decimal digits.
+    #[inline(always)]
+    pub fn not_digits(self) -> u16 {
+        self.mask(|byte| !byte.is_ascii_digit())
     }
 
     #[inline(always)]

@@ -4,11 +4,15 @@
 //! does not fit the application's type. An operator that is chained to the source decodes its input itself. For all
 //! other operators, an operator `Decode` is added to the source's chain. It comes after all nodes of the builder, since
 //! default uids depend on the positions of nodes.
+//!
+//! Where that decoding is certain to check every line of a JSON file, the host need not check the lines first.
+
+use serde_json::Value;
 
 use crate::data::Data;
 use crate::definition::{Definition, EdgeDef, MAIN_OUTPUT, NodeDef, PortKind};
 use crate::format::{Decode, Internal};
-use crate::graph::{Chaining, Format, Partitioning};
+use crate::graph::{Chaining, Format, NodeKind, Partitioning};
 use crate::operator::stateless::Identity;
 use crate::runtime::input::{InputFactory, plain_input};
 use crate::runtime::port::plain_port;
@@ -40,6 +44,25 @@ pub(super) fn decode_at_source<T: Data, D: Decode<T>>(definition: &mut Definitio
         edge.target_port = definition.input(edge.target, input, Format::Internal, Some(Box::new(factory)));
         (edge.source, edge.source_port, edge.format) = (decoder, port, Format::Internal);
         definition.edges[at].edge = edge;
+    }
+}
+
+/// Turns off the host's check of a file source's JSON if only chained operators of this component read it.
+pub(super) fn check_json_only_once(definition: &mut Definition, source: u32) {
+    let mut readers = definition.edges.iter().filter(|known| known.edge.source == source).peekable();
+    let decodes_at_source = |known: &EdgeDef| {
+        definition.nodes[known.edge.target as usize].operator.is_some() && is_chained(definition, known)
+    };
+    if readers.peek().is_none() || !readers.all(decodes_at_source) {
+        return;
+    }
+
+    let NodeKind::NativeSource(connector) = &mut definition.nodes[source as usize].kind else { return };
+    let Ok(Value::Object(mut options)) = serde_json::from_str(&connector.options) else { return };
+    // With `undecodable`, the source itself has to find the bad lines.
+    if options.get("format").is_some_and(|format| format == "json-lines") && !options.contains_key("undecodable") {
+        options.entry("unchecked").or_insert(Value::Bool(true));
+        connector.options = Value::Object(options).to_string();
     }
 }
 

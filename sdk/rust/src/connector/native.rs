@@ -7,11 +7,11 @@ use std::rc::Rc;
 
 use serde_json::{Map, Value, json};
 
-use super::decoding::decode_at_source;
+use super::decoding::{check_json_only_once, decode_at_source};
 use crate::data::Data;
 use crate::definition::NodeDef;
 use crate::environment::{Environment, IntoSource};
-use crate::format::{Decode, Encode, is_raw};
+use crate::format::{Decode, Encode, Json, is_raw};
 use crate::graph::NativeConnector;
 use crate::runtime::input::plain_input;
 use crate::stream::{IntoSink, SinkHandle, Stream};
@@ -89,6 +89,9 @@ impl<T: Data, D: Decode<T>> IntoSource for NativeSource<T, D> {
         // Other sources can neither tell where a row came from, nor skip it.
         if matches!(&*self.connector, "kafka" | "mqtt" | "nats") && !takes_any_record {
             env.definition.borrow_mut().completions.push((node, decode_at_source::<T, D>));
+        }
+        if self.connector == "file" && TypeId::of::<D>() == TypeId::of::<Json<T>>() {
+            env.definition.borrow_mut().completions.push((node, check_json_only_once));
         }
         Stream::of_outside(&env.definition, node, D::FORMAT, plain_input::<T, D>)
     }

@@ -4,6 +4,7 @@
 //! the host makes of Avro and Protobuf. `serde_json` alone would write `null` for them, and refuse the strings.
 
 mod read;
+mod scan;
 mod write;
 
 use serde::Serialize;
@@ -22,6 +23,15 @@ pub(super) fn encode<T: Serialize>(value: &T, out: &mut Vec<u8>) -> serde_json::
 /// Reads a value.
 #[inline]
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+    match scan::from_slice(bytes) {
+        Some(value) => Ok(value),
+        None => decode_with_serde_json(bytes),
+    }
+}
+
+/// Reads a value that is unusual or wrong.
+#[inline(never)]
+fn decode_with_serde_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     // Validating the whole record once is faster than letting `serde_json` validate each of its strings.
     match std::str::from_utf8(bytes) {
         Ok(text) => serde_json::from_str(text).or_else(|error| decode_again(bytes, error)),

@@ -118,3 +118,28 @@ fn a_reader_still_takes_the_records_that_were_in_flight_before_it_had_a_decoder(
     instance.process(1, 0, batch.finish()).unwrap();
     assert_eq!(host.0.take(), [b"2468"]);
 }
+
+#[test]
+fn the_host_checks_json_lines_unless_only_chained_operators_read_them() {
+    let is_checked = |read: fn(&Stream<u32>), undecodable: Option<&str>| {
+        let build = |env: &Environment, _: &Args| {
+            let mut source = FileSource::json_lines::<u32>(["in"]);
+            if let Some(choice) = undecodable {
+                source = source.option("undecodable", choice);
+            }
+            let numbers = env.from_source(source, "numbers");
+            numbers.map(|number| number + 1).sink_to(DiscardSink::new(), "none");
+            read(&numbers);
+            Ok(())
+        };
+        !format!("{:?}", Program::build(build, &[], 2).unwrap().graph().nodes[0]).contains("unchecked")
+    };
+
+    assert!(!is_checked(|_| {}, None));
+    assert!(is_checked(|_| {}, Some("skip")));
+    assert!(is_checked(|numbers| drop(numbers.sink_to(FileSink::json("out"), "copy")), None));
+    assert!(is_checked(
+        |numbers| drop(numbers.rebalance().map(|number| number).sink_to(DiscardSink::new(), "more")),
+        None
+    ));
+}

@@ -24,7 +24,7 @@ use millrace_wire::BatchBuilder;
 
 use super::appended::longer_version;
 use super::counts::Counts;
-use super::options::{FileSourceOptions, LostFiles};
+use super::options::{FileFormat, FileSourceOptions, LostFiles};
 use super::reading::Reading;
 use super::split::{FileSplit, decode, decode_offset, encode_offset, unreadable};
 use super::unread::Unread;
@@ -389,9 +389,15 @@ impl SourceReader for FileReader {
     }
 
     async fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
-        let remedy = "correct the record or the declared types, or skip such records (see \
-                      docs/write/failed-records.md)";
-        if !self.reading.options.format.is_text() {
+        let options = &self.reading.options;
+        // A line that the source has not checked may be only a part of a record.
+        let remedy = if options.unchecked && options.format == FileFormat::JsonLines {
+            "correct the record or the declared types, or skip such records (see docs/write/failed-records.md); if \
+             records span or share lines, use the format \"json\" with \"multiline\""
+        } else {
+            "correct the record or the declared types, or skip such records (see docs/write/failed-records.md)"
+        };
+        if !options.format.is_text() {
             let message = format!("a record of {} cannot be decoded: {reason}", self.origin(row)?);
             return Some(ConnectorError::Service { message, remedy });
         }

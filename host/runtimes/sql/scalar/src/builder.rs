@@ -10,7 +10,7 @@ use millrace::{Error, Result};
 
 use crate::column::{Arrays, CHUNK_ROOM, Cell, Column, Tag, null_arrays, text_word};
 use crate::span::Span;
-use crate::utf8::utf8;
+use crate::utf8;
 use crate::value::Value;
 
 /// A longer string that is a value already is shared, not copied.

@@ -5,9 +5,10 @@
 
 use std::ops::Range;
 
-use crate::json_tokens::{
+use millrace::json_tokens::{
     PADDING_BYTES, byte, skip_ascii, skip_blanks, skip_bracket, skip_separator, skip_string, skip_value,
 };
+
 use crate::limits::ELEMENTS_MAX;
 use crate::span::Span;
 

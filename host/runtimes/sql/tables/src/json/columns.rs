@@ -3,7 +3,7 @@
 //! Invariant: it takes only strict JSON, and gives the values that [`ReadValues::object`] would. It leaves any other record, and
 //! every error, to that function.
 
-use sql_scalar::json_tokens::{self as tokens, PADDING_BYTES, block, byte, skip_blanks, skip_bracket, skip_separator};
+use millrace::json_tokens::{self as tokens, PADDING_BYTES, block, byte, skip_blanks, skip_bracket, skip_separator};
 use sql_scalar::{Builder, Field, Span, Type, Value};
 
 use super::names::{Names, START};

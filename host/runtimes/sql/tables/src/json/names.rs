@@ -5,8 +5,8 @@
 //!
 //! Invariant: the table has the plain spelling of each needed field, and always has free slots.
 
+use millrace::json_tokens::{self as tokens, PADDING_BYTES, block, byte};
 use sql_scalar::Span;
-use sql_scalar::json_tokens::{self as tokens, PADDING_BYTES, block, byte};
 use sql_scalar::vectors::{VECTOR_BYTES, vector};
 use wide::i8x16;
 

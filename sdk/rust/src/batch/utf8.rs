@@ -1,6 +1,6 @@
 //! Checks that bytes are text.
 
-/// In Wasm, `str::from_utf8` takes longer than all the rest of decoding.
+/// Returns the bytes as text, if they are UTF-8. In Wasm, `str::from_utf8` takes longer than all the rest of decoding.
 #[inline(always)]
 pub fn utf8(bytes: &[u8]) -> Option<&str> {
     let word = |bytes: &[u8; 8]| u64::from_le_bytes(*bytes);
