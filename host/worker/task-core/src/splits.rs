@@ -6,6 +6,7 @@
 //!   watermark stays unchanged until that split has caught up.
 //! - Idle splits hold nothing back, and ended splits are removed. The operator is idle while all its splits are idle.
 //!   An operator without splits becomes idle after the idle timeout.
+//! - When the last split becomes idle, the watermark rises to the minimum of the splits that have ever had one.
 //! - A split becomes idle if reading it yields no output for the idle timeout. The timeout is paused while the split
 //!   has more records but waits for its turn, and begins only when a read has found its source ready.
 //!
@@ -212,15 +213,22 @@ impl SplitWatermarks {
 
     fn combine(&mut self) -> SplitProgress {
         let active = self.splits.values().filter(|split| split.idle_timer != IdleTimer::Over);
-        let least = active.map(|split| split.watermark).min();
+        let mut least = active.map(|split| split.watermark).min();
         let idle = match least {
             Some(_) => false,
             None if self.splits.is_empty() => self.without_splits == IdleTimer::Over,
             None => true,
         };
+        let changed = std::mem::replace(&mut self.idle, idle) != idle;
+
+        // An empty split may become idle together with the others, and would then hold them back for good.
+        if changed && idle {
+            let watermarks = self.splits.values().map(|split| split.watermark);
+            least = watermarks.filter(|watermark| *watermark > MIN_EVENT_TIME).min();
+        }
+
         let watermark = least.filter(|least| *least > self.watermark);
         self.watermark = watermark.unwrap_or(self.watermark);
-        let changed = std::mem::replace(&mut self.idle, idle) != idle;
         SplitProgress { watermark, idle: changed.then_some(idle) }
     }
 }

@@ -121,6 +121,16 @@ fn all_splits_idle_are_an_idle_operator() {
 }
 
 #[test]
+fn an_empty_split_holds_nothing_back_when_all_become_idle_together() {
+    let mut watermarks = with_splits(&[1, 2, 3]);
+    assert_eq!((watermarks.emitted(Some(1), 30), watermarks.emitted(Some(2), 20)), (NOTHING, NOTHING));
+    for split in [1, 2, 3] {
+        watermarks.read_begins(split, 0);
+    }
+    assert_eq!(watermarks.on_time(TIMEOUT_MS), SplitProgress { watermark: Some(20), idle: Some(true) });
+}
+
+#[test]
 fn a_split_is_not_idle_before_its_source_is_ready() {
     let mut watermarks = with_splits(&[1]);
     watermarks.read_begins(1, 0);
@@ -209,6 +219,24 @@ struct Known {
     counts: bool,
 }
 
+impl Known {
+    fn is_active(&self) -> bool {
+        self.silent_ms < TIMEOUT_MS
+    }
+}
+
+/// Returns the least watermark of the model's active splits. If the last one has just become idle, all splits count that
+/// have had a watermark.
+fn least_of(model: &BTreeMap<u32, Known>, was_idle: bool) -> Option<EventTime> {
+    if model.values().any(Known::is_active) {
+        return model.values().filter(|known| known.is_active()).map(|known| known.watermark).min();
+    }
+    if was_idle {
+        return None;
+    }
+    model.values().map(|known| known.watermark).filter(|watermark| *watermark > MIN_EVENT_TIME).min()
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
 
@@ -234,9 +262,8 @@ proptest! {
                 if watermarks.next_deadline_ms().is_some_and(|at_ms| at_ms <= now_ms) {
                     all.push(watermarks.on_time(now_ms));
                 }
-                let least = model.values().filter(|known| known.silent_ms < TIMEOUT_MS).map(|known| known.watermark).min();
-                expected = expected.max(least.unwrap_or(expected));
-                idle = least.is_none() && (!model.is_empty() || idle || alone_ms >= TIMEOUT_MS);
+                expected = expected.max(least_of(&model, idle).unwrap_or(expected));
+                idle = !model.values().any(Known::is_active) && (!model.is_empty() || idle || alone_ms >= TIMEOUT_MS);
             }
             match event {
                 Event::Add(split) => {
@@ -265,9 +292,8 @@ proptest! {
                     }
                 }
             }
-            let least = model.values().filter(|known| known.silent_ms < TIMEOUT_MS).map(|known| known.watermark).min();
-            expected = expected.max(least.unwrap_or(expected));
-            idle = least.is_none() && (!model.is_empty() || idle || alone_ms >= TIMEOUT_MS);
+            expected = expected.max(least_of(&model, idle).unwrap_or(expected));
+            idle = !model.values().any(Known::is_active) && (!model.is_empty() || idle || alone_ms >= TIMEOUT_MS);
             for progress in all {
                 prop_assert!(progress.watermark.is_none_or(|watermark| watermark > seen), "it rises");
                 prop_assert!(progress.idle.is_none_or(|idle| idle != seen_idle), "only what has changed is told");
