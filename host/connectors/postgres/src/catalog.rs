@@ -271,6 +271,11 @@ impl Table {
         })
     }
 
+    pub fn has_unique_index_on(&self, key: &[String]) -> bool {
+        let is_key = |other: &Vec<String>| other.len() == key.len() && other.iter().all(|name| key.contains(name));
+        self.indexes.iter().any(|index| index.key.as_ref().is_some_and(is_key))
+    }
+
     pub fn primary_key(&self) -> Option<&[String]> {
         self.indexes.iter().find(|index| index.is_primary)?.key.as_deref()
     }

@@ -8,6 +8,7 @@ use millrace_connector_api::{DataCounter, TaskLog};
 use super::options::Rejected;
 use super::part::{Change, Part};
 use super::repairs::{self, MATCH_SOURCE};
+use super::statement::Action;
 use super::table_errors::in_statement;
 use super::target::MISFIT;
 use crate::catalog::{Table, TableName};
@@ -32,6 +33,13 @@ const COPIED_ROWS_MIN: usize = 100;
 const STUCK: &str = "fix the target table so that the job can resume; or run the job from its checkpoint with \
                      rejected = \"skip\" (SQL: 'sink.rejected' = 'skip')";
 
+/// What to do if such a row is appended although its key exists.
+const STUCK_AT_DUPLICATE: &str = "to update the existing row, set \"key\" (SQL: declare a PRIMARY KEY), and deploy the \
+                                  job again or run it from its checkpoint. To drop the new row, set rejected = \"skip\" \
+                                  (SQL: 'sink.rejected' = 'skip') instead";
+
+const UNIQUE_VIOLATION: &str = "23505";
+
 /// What happens to changes that fail.
 #[derive(Clone, Copy)]
 pub struct Rules<'a> {
@@ -45,6 +53,8 @@ pub struct Rules<'a> {
     /// The tables whose rows only the source may change. With `None`, the actions of foreign keys are not checked.
     pub mirrored: Option<&'a HashSet<TableName>>,
     pub combining: Combining,
+    /// The sink's option `key`.
+    pub key: &'a [String],
     pub log: &'a dyn TaskLog,
 }
 
@@ -145,8 +155,14 @@ impl<'a> Prepared<'a> {
         match error {
             Some(error) if is_combined && !error.is_conflict() => return Err(Error::InCombinedRows(error)),
             Some(error) => {
-                let remedy = if rules.is_staged { STUCK } else { MISFIT };
-                return Err(self.refused(changes.get(changed.len()), error, rules.is_mirror(), remedy));
+                let change = changes.get(changed.len());
+                let action = change.map(|change| &self.part.statements[change.statement].action);
+                let remedy = match action {
+                    _ if !rules.is_staged => MISFIT,
+                    Some(Action::Insert { .. }) if error.code == UNIQUE_VIOLATION => STUCK_AT_DUPLICATE,
+                    _ => STUCK,
+                };
+                return Err(self.refused(change, error, rules.is_mirror(), remedy));
             }
             None => {}
         }
@@ -285,6 +301,29 @@ impl<'a> Prepared<'a> {
         let sql = shortened(&self.texts[change.statement]);
         format!("a change of {table} failed: {reason}. The statement was {sql} with {values}")
     }
+}
+
+/// Makes a part upsert its rows by the sink's key. It may have been staged by an earlier version of the job, which had no
+/// key or another one, and has failed for that reason.
+pub async fn adopt_key(
+    connection: &mut Connection,
+    kinds: &mut Kinds,
+    part: &mut Part<'_>,
+    key: &[String],
+) -> Result<()> {
+    for statement in &mut part.statements {
+        let Some(columns) = statement.columns_to_upsert_by(key) else { continue };
+        let table = Table::find_exactly(connection, kinds, &statement.table).await?;
+        // The earlier version may have written to another table.
+        if !table.has_unique_index_on(key) {
+            continue;
+        }
+
+        let positions = |names: &[String]| names.iter().map(|name| table.position(name)).collect::<Result<Vec<_>>>();
+        let upsert = Action::upsert(&table, positions(columns)?, positions(key)?);
+        statement.action = upsert.named(|columns| columns.iter().map(|at| table.columns[*at].name.clone()).collect());
+    }
+    Ok(())
 }
 
 /// A pooler may reuse a prepared statement with the same text, whose parameters have the types from before an `ALTER TABLE`.

@@ -7,7 +7,7 @@ use super::options::RecordFormat;
 use super::part::NewChange;
 use super::statement::{Action, Match};
 use super::target::{MISFIT, Target, Values};
-use crate::catalog::{Column, TableName};
+use crate::catalog::TableName;
 use crate::error::{Error, Result, shortened};
 use crate::from_json::{Object, Text};
 
@@ -116,11 +116,7 @@ fn insert<'a>(target: &Target, values: Values<'a>) -> Result<NewChange<'a>> {
         return Ok(NewChange { action: Action::Insert { columns: values.columns }, values: values.texts, key: None });
     }
     let key = Some(target.key_of(&values)?);
-    let others = values.columns.iter().filter(|at| !target.key.contains(at));
-    let (fixed, updated): (Vec<_>, _) = others.partition(|at| target.table.columns[**at].is_identity);
-    let is_omitted = |(at, column): (usize, &Column)| !column.has_default && !values.columns.contains(&at);
-    let updates_first = fixed.is_empty() && target.table.columns.iter().enumerate().any(is_omitted);
-    let action = Action::Upsert { columns: values.columns, key: target.key.clone(), updated, fixed, updates_first };
+    let action = Action::upsert(&target.table, values.columns, target.key.clone());
     Ok(NewChange { action, values: values.texts, key })
 }
 

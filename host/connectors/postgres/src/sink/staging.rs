@@ -7,7 +7,7 @@ use millrace_connector_api::SinkContext;
 use millrace_types::JobId;
 use serde::{Deserialize, Serialize};
 
-use super::applying::{Prepared, Rules};
+use super::applying::{Prepared, Rules, adopt_key};
 use super::cascades::Cascades;
 use super::part::Stored;
 use super::replacing;
@@ -162,7 +162,8 @@ impl Staging {
             let bytes = fields(&row)?.first().copied().flatten().unwrap_or_default();
             match (&mut router, Stored::decode(bytes)?) {
                 (Some(router), stored) => router.apply(connection, kinds, stored, rules).await?,
-                (None, Stored::V1(part)) => {
+                (None, Stored::V1(mut part)) => {
+                    Box::pin(adopt_key(connection, kinds, &mut part, rules.key)).await?;
                     cascades.apply(&mut Prepared::new(connection, kinds, &part).await?, kinds, rules).await?;
                 }
                 (None, Stored::Steps(steps)) => {

@@ -67,6 +67,15 @@ impl<C: Clone> Action<C> {
 }
 
 impl Action<usize> {
+    /// Returns the upsert of a row with the columns at these positions, which include those of the key.
+    pub fn upsert(table: &Table, columns: Vec<usize>, key: Vec<usize>) -> Self {
+        let others = columns.iter().filter(|at| !key.contains(at));
+        let (fixed, updated): (Vec<_>, _) = others.partition(|at| table.columns[**at].is_identity);
+        let is_omitted = |(at, column): (usize, &Column)| !column.has_default && !columns.contains(&at);
+        let updates_first = fixed.is_empty() && table.columns.iter().enumerate().any(is_omitted);
+        Self::Upsert { columns, key, updated, fixed, updates_first }
+    }
+
     /// Replaces the positions of columns by their names.
     pub fn named(&self, names: impl Fn(&[usize]) -> Vec<String>) -> Action<String> {
         let of_match = |row: &Match<usize>| match row {
@@ -91,6 +100,17 @@ impl Action<usize> {
 }
 
 impl Statement {
+    /// If the statement writes rows that have this key, but does not upsert them by it, returns its columns.
+    pub fn columns_to_upsert_by(&self, key: &[String]) -> Option<&[String]> {
+        let columns = match &self.action {
+            Action::Insert { columns } => columns,
+            Action::Upsert { columns, key: own, .. } if own != key => columns,
+            _ => return None,
+        };
+        let has_key = !key.is_empty() && key.iter().all(|name| columns.contains(name));
+        has_key.then_some(columns.as_slice())
+    }
+
     /// Returns what is wrong if the statement changes no row.
     pub fn fault_without_row(&self, table: &Table) -> Option<&'static str> {
         match &self.action {

@@ -72,8 +72,7 @@ impl Target {
             key => key,
         };
         let positions: Vec<usize> = key.iter().map(|name| table.position(name)).collect::<Result<_>>()?;
-        let is_key = |other: &Vec<String>| other.len() == key.len() && other.iter().all(|name| key.contains(name));
-        if !key.is_empty() && !table.indexes.iter().any(|index| index.key.as_ref().is_some_and(is_key)) {
+        if !key.is_empty() && !table.has_unique_index_on(key) {
             let message = format!("the table {} has no unique index on exactly {}", table.name, key.join(", "));
             return Err(Error::unusable(message, "add a primary key or a unique constraint that is not deferrable"));
         }

@@ -37,6 +37,8 @@ pub struct Transaction {
     /// See [`Rules::mirrored`].
     pub mirrored: Option<HashSet<TableName>>,
     pub combining: Combining,
+    /// See [`Rules::key`].
+    pub key: Vec<String>,
     /// Whether a statement for several rows has failed.
     pub has_guessed_wrong: bool,
     pub router: Option<Router>,
@@ -75,6 +77,7 @@ impl Transaction {
             pauses_tables: self.router.is_some(),
             mirrored: self.mirrored.as_ref(),
             combining: self.combining,
+            key: &self.key,
             log: &*self.log,
         };
 

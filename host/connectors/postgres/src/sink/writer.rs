@@ -174,6 +174,7 @@ impl Writer {
             may_repeat: is_replayed && self.options.format == RecordFormat::DebeziumJson,
             combining: if self.updates_end <= self.committed { Combining::NewRows } else { Combining::AnyRows },
             mirrored,
+            key: self.options.key.0.clone(),
             has_guessed_wrong: false,
             router: self.tables.as_ref().map(|tables| Router::new(tables.registry.clone())),
             log: Arc::clone(&self.context.log),

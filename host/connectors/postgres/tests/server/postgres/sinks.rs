@@ -96,6 +96,17 @@ async fn upserts_and_deletes_take_effect_in_their_order() -> Result<()> {
     writing.commit([json!({ "id": 1, "age": 30, "extra": 1 })]).await?;
     assert_eq!(psql.run("SELECT mail, age FROM users WHERE id = 1")?, "b|30");
     assert!(error(writing.commit([json!({ "id": 3, "age": 30 })]).await).contains("23502"));
+
+    // A sink that gets a key, or another one, applies it to the rows that have stopped its earlier version.
+    for (old_key, id, age) in [(json!([]), 1, 40), (json!("mail"), 2, 50)] {
+        let mut failing = Writing::open(&on(&server, json!({ "table": "users", "key": old_key })), &[]).await?;
+        failing.write((0..=age).map(|age| json!({ "id": id, "mail": format!("new{id}"), "age": age }))).await?;
+        let staged = failing.prepare().await?;
+        assert!(error(failing.sink.commit(&staged).await).contains("23505"));
+        Writing::open(&on(&server, json!({ "table": "users", "key": "id" })), &staged).await?;
+    }
+    assert_eq!(psql.run("SELECT mail, age FROM users ORDER BY id")?, "new1|40\nnew2|50");
+
     assert!(error(Writing::open(&options, &[]).await?.write([json!({ "id": 3, "age": 30 })]).await).contains("23502"));
     assert!(
         error(Writing::open(&on(&server, json!({ "table": "t", "key": "a" })), &[]).await).contains("no unique index")
