@@ -129,16 +129,19 @@ impl SourceConnector for PostgresSource {
     }
 
     async fn revise(&self, saved: &Saved, policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
-        let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
-        if split != SPLIT && split != TRIMMED_SPLIT {
-            return Err(ConnectorError::BadSplit { connector: "postgres" });
-        }
-        let (offset, database) = (Offset::decode(offset)?, self.0.database());
+        let offset = match saved.splits.first() {
+            Some((split, offset)) if split == SPLIT || split == TRIMMED_SPLIT => Offset::decode(offset)?,
+            Some(_) => return Err(ConnectorError::BadSplit { connector: "postgres" }),
+            // The source starts anew, although the probe may have taken its slot for a sign that it resumes.
+            None if self.0.has_independent_tables() => Offset::default(),
+            None => return Ok(None),
+        };
+        let database = self.0.database();
         let checks = async {
             offset.check_options(&self.0)?;
-            if self.0.has_independent_tables() && !self.0.exclude_columns.is_empty() {
+            if self.0.has_independent_tables() {
                 let connection = &mut database.connect(policy, Mode::Sql).await?;
-                requirements::check_restored_exclusions(connection, &self.0, offset.states.exclusions.clone()).await?;
+                requirements::check_restored_patterns(connection, &self.0, &offset).await?;
             }
             if offset.awaits_resync(&self.0) {
                 // A resync also recovers from a lost slot.

@@ -65,6 +65,9 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
         (["alter", "--overwrite"], "--forget-renames"),
         (["alter", "--include-column=t.secrte"], "cannot be removed"),
         (["alter", "--exclude-column=t.typo"], "t.typo"),
+        (["alter", "--overwrite", "--forget-renames", "--exclude-column=t.typo"], "t.typo"),
+        (["alter", "--overwrite", "--forget-renames", "--add-table=typo"], "typo"),
+        (["alter", "--add-table=typo"], "typo"),
         (["resync", "typo"], "typo"),
     ]:
         with pytest.raises(RuntimeError, match=message):
@@ -94,6 +97,26 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
     mirror.run("remove")
     assert psql(shop, SLOTS) + psql(copy, "TABLE millrace_sink_tables") == []
     assert "named_shop" not in names(sql)
+
+
+def test_a_mirror_works_after_a_listed_table_was_dropped(sql: Sql, postgres: Postgres) -> None:
+    shop, copy = database(postgres, "listed"), database(postgres, "listed_copy")
+    psql(shop, TABLES)
+    mirror = Named(sql, "listed")
+    mirror.run("create", "--from", shop, "--to", copy, "--table=t", "--table=logs")
+    until(lambda: psql(copy, "TABLE logs"), ["1"])
+
+    psql(shop, "DROP TABLE logs")
+    mirror.run("stop")
+    mirror.run("resume")
+    mirror.run("resync", "t")
+    psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
+    until(lambda: psql(copy, "SELECT count(*) FROM t"), ["2"])
+    assert mirror.run("verify").count("equal") == 1
+
+    with pytest.raises(RuntimeError, match="--drop-table"):
+        mirror.run("alter", "--overwrite")
+    mirror.run("remove")
 
 
 def test_a_failed_version_does_not_bring_back_an_excluded_column(sql: Sql, postgres: Postgres) -> None:

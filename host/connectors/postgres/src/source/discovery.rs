@@ -140,7 +140,8 @@ pub async fn check_patterns(connection: &mut Connection, patterns: &[String]) ->
     match patterns.iter().zip(rows).find(|(pattern, row)| *pattern != "*" && !row.is(0)) {
         Some((pattern, _)) => Err(Error::unusable(
             format!("no table matches {pattern:?}"),
-            "use the form SCHEMA.TABLE, where * matches any text",
+            "use the form SCHEMA.TABLE, where * matches any text. If a listed table was dropped, remove its pattern \
+             (mirror: --drop-table)",
         )),
         None => Ok(()),
     }

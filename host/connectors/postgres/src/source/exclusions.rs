@@ -109,7 +109,8 @@ impl Exclusions {
             if !self.0.iter().any(|known| known.pattern == *pattern) {
                 return Err(Error::unusable(
                     format!("no column of the selected tables matches the exclusion {pattern:?}"),
-                    "use the form TABLE.COLUMN or SCHEMA.TABLE.COLUMN, where * matches any text",
+                    "use the form TABLE.COLUMN or SCHEMA.TABLE.COLUMN, where * matches any text. If the column was \
+                     dropped, remove its pattern (mirror: --include-column)",
                 ));
             }
         }

@@ -400,9 +400,12 @@ impl Offset {
 
     /// Returns whether the source reads a table with this name, or has done so.
     pub fn knows_name(&self, name: &TableName) -> bool {
-        self.tables.iter().any(|table| table.name == *name)
-            || self.states.paused.iter().any(|(paused, _)| paused == name)
-            || self.stale.contains(name)
+        self.known_names().any(|known| known == name)
+    }
+
+    pub fn known_names(&self) -> impl Iterator<Item = &TableName> {
+        let paused = self.states.paused.iter().map(|(name, _)| name);
+        self.tables.iter().map(|table| &table.name).chain(paused).chain(&self.stale)
     }
 
     pub fn awaits_resync(&self, options: &Options) -> bool {

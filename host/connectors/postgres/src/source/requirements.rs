@@ -5,7 +5,9 @@
 use super::discovery::{self, Match};
 use super::exclusions::Exclusions;
 use super::identity::{self, Part};
+use super::offset::Offset;
 use super::options::{Options, SnapshotMode};
+use super::patterns;
 use super::publication;
 use super::script::{Action, Script, Step};
 use crate::catalog::{Table, TableName};
@@ -315,10 +317,15 @@ pub async fn setup_script(connection: &mut Connection, options: &Options) -> Res
 /// The check before a job starts. Returns the names of the matching tables, or an error with all that is missing.
 pub async fn check(connection: &mut Connection, options: &Options) -> Result<Vec<String>> {
     let Survey { candidates, setup: mut script, has_slot } = survey_before_start(connection, options).await?;
-    discovery::check_patterns(connection, &options.include).await?;
+
+    // Only the state can tell a mistyped pattern from one whose table or column was dropped.
+    let may_have_state = options.table_states && (has_slot || !options.resync.is_empty());
+    if !may_have_state {
+        discovery::check_patterns(connection, &options.include).await?;
+    }
 
     // One table must not keep a source from resuming. It is paused instead.
-    let is_resuming = options.has_independent_tables() && (has_slot || !options.resync.is_empty());
+    let is_resuming = options.has_independent_tables() && may_have_state;
     if options.has_independent_tables() && !is_resuming {
         check_exclusions(options, &candidates, Exclusions::default())?;
     }
@@ -355,13 +362,17 @@ pub async fn check(connection: &mut Connection, options: &Options) -> Result<Vec
     Err(Error::unusable(message + "\n", remedy))
 }
 
-/// Checks that each pattern of `exclude-columns` matches a column now, or did before the restore.
-pub async fn check_restored_exclusions(
-    connection: &mut Connection,
-    options: &Options,
-    restored: Exclusions,
-) -> Result<()> {
-    check_exclusions(options, &survey_before_start(connection, options).await?.candidates, restored)
+/// Checks that each pattern of `include` and `exclude-columns` matches something now, or did before the restore.
+pub async fn check_restored_patterns(connection: &mut Connection, options: &Options, restored: &Offset) -> Result<()> {
+    let mut unproved = options.include.clone();
+    unproved.retain(|pattern| !restored.known_names().any(|name| patterns::matches_table(pattern, name)));
+    discovery::check_patterns(connection, &unproved).await?;
+
+    if options.exclude_columns.is_empty() {
+        return Ok(());
+    }
+    let candidates = survey_before_start(connection, options).await?.candidates;
+    check_exclusions(options, &candidates, restored.states.exclusions.clone())
 }
 
 fn check_exclusions(options: &Options, candidates: &[Candidate], mut exclusions: Exclusions) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Accepts the creation, change, stop and resumption of a mirror. The leader then completes them like any other change.
 
-use millrace_connector_api::Occupancy;
 use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
+use millrace_connector_api::{Occupancy, Saved};
 use millrace_job_core::declared::{Artifact, Goal, Version};
 use millrace_rest_api::{MirrorChange, MirrorDefinition, MirrorStart};
 
@@ -186,6 +186,10 @@ impl TenantMirrors {
     async fn start_mirror(&self, start: Start<'_>, by: Option<String>) -> Result<AcceptedChange, DispatcherError> {
         let Start { name, snapshots, definition, earlier, is_new_generation, start_from } = start;
         let plan = MirrorPlan::new(&name.name, definition, &snapshots)?;
+        if is_new_generation && start_from.is_none() {
+            Box::pin(self.check_starts_without_state(&plan)).await?;
+        }
+
         let generation = earlier.map_or(0, |earlier| earlier.generation().saturating_add(is_new_generation.into()));
         let current = earlier.and_then(|earlier| earlier.declaration.current.as_ref()).map(|run| &run.version);
 
@@ -216,6 +220,17 @@ impl TenantMirrors {
 
         self.named_jobs().delete_unused_upload(&request, &accepted).await;
         accepted
+    }
+
+    /// The usual checks take an existing slot for a sign that the job resumes, and leave the patterns to its state.
+    async fn check_starts_without_state(&self, plan: &MirrorPlan) -> Result<(), DispatcherError> {
+        let policy = self.dispatcher().access_policy();
+        let check = async {
+            let source = millrace_connector_registry::source(&plan.source())?;
+            source.check(&policy).await?;
+            source.revise(&Saved::default(), &policy).await
+        };
+        check.await.map(drop).map_err(|error| invalid(policy.secrets.used.hide(&explained(&error))))
     }
 
     /// Keeps a new mirror away from the slot of one that belongs to another tenant or cluster.

@@ -79,6 +79,11 @@ pub async fn plan(connection: &mut Connection, output: &mut Output<'_>) -> Resul
     let Log { publication, slot, .. } = output.log.clone();
     publishing::check_exists(connection, &publication).await?;
 
+    // The check before the start has left this out if the slot existed already.
+    if output.is_first_round && output.offset.known_names().next().is_none() {
+        discovery::check_patterns(connection, &reading.options.include).await?;
+    }
+
     let (mut candidates, mut difference) =
         begin_survey(connection, reading, &mut output.offset, &publication, &slot).await?;
     if !difference.is_empty() {
