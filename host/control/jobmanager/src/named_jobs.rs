@@ -13,6 +13,7 @@ pub(crate) mod declarations;
 pub(crate) mod deployments;
 pub(crate) mod kept_slots;
 mod late_writes;
+mod left_behind;
 mod replacing;
 mod resuming;
 mod runs;

@@ -1,10 +1,13 @@
 """Tables of PostgreSQL, whose own queries give the expected rows."""
 
+import json
 import random
+import zipfile
 
 import pytest
-from clients import Postgres, Sql, table
-from services import until
+from clients import BINARY, Postgres, Sql, table
+from services import run, until
+from test_mirror import database, psql
 
 
 def test_values_survive_a_copy(sql: Sql, postgres: Postgres) -> None:
@@ -96,3 +99,25 @@ def test_a_scan_includes_inheriting_tables(sql: Sql, postgres: Postgres) -> None
     postgres.run("CREATE TABLE elder (id int PRIMARY KEY); CREATE TABLE heir (extra text) INHERITS (elder)")
     postgres.run("INSERT INTO elder VALUES (1); INSERT INTO heir VALUES (1), (2)")
     assert sql.rows(table("t", "id INT", postgres.jdbc("elder")) + "SELECT * FROM t") == [[1], [1], [2]]
+
+
+def test_removing_a_deployment_warns_about_the_slot_that_it_leaves(sql: Sql, postgres: Postgres) -> None:
+    url = database(postgres, "left_behind")
+    psql(url, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+    manifest = f"""
+        application = {{ name = "changes", version = "1" }}
+        [graph]
+        name = "changes"
+        nodes.from.native-source = {{ connector = "postgres", options = {{ url = "{url}", tables = ["t"] }} }}
+        nodes.to.native-sink = {{ connector = "stream", options = {{ name = "left_behind" }} }}
+        edges = [{{ from = "from", to = "to", partitioning = "forward", format = "json" }}]"""
+    with zipfile.ZipFile(sql.folder / "changes.mrb", "w") as bundle:
+        bundle.writestr("millrace.toml", manifest)
+
+    run(BINARY, "deploy", "left-behind", sql.folder / "changes.mrb", "-m", sql.address)
+    until(lambda: '"id":1' in sql.rest("streams/left_behind"))
+    removal = json.loads(run(BINARY, "deployments", "remove", "left-behind", "-m", sql.address, "--json"))
+
+    (slot,) = psql(url, "SELECT slot_name FROM pg_replication_slots WHERE database = current_database()")
+    assert f'"{slot}"' in " ".join(removal["warnings"])
+    psql(url, f"SELECT pg_drop_replication_slot('{slot}')")

@@ -163,14 +163,23 @@ impl TenantNamedJobs {
         by: &Principal,
     ) -> Result<AcceptedChange, DispatcherError> {
         self.check_release_supports("deployments")?;
-        self.deployment(name).await?;
+        let declaration = self.deployment(name).await?;
+        let mut warnings = Vec::new();
         match goal {
             Goal::Pause => self.end_waiting_trial(name).await?,
-            Goal::Remove => self.interrupt_change(name).await?,
+            Goal::Remove => {
+                if let Some(run) = &declaration.current {
+                    warnings = Box::pin(self.left_behind(name, run)).await;
+                }
+                self.interrupt_change(name).await?;
+            }
             _ => {}
         }
 
-        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
+        let request = ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) };
+        let mut accepted = self.request_change(name, &request).await?;
+        accepted.warnings.extend(warnings);
+        Ok(accepted)
     }
 
     /// Ends the change that is under way, unless it is a removal itself.

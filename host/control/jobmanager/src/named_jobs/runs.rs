@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_graph::JobVertex;
+use millrace_graph::{JobGraph, JobVertex};
 use millrace_job_core::declared::{Declaration, Kind, Run, Version};
 use millrace_job_core::replacing::{JobFacts, Jobs};
 use millrace_metadata_core::JobSubmission;
@@ -170,6 +170,22 @@ impl TenantNamedJobs {
         request.check_size()?;
         RunSettings::parse(&request.options)?.job_options(&self.service.options)?;
         Ok(request)
+    }
+
+    /// Returns the graph of a run; `None` if its job is forgotten, and its version can no longer be planned.
+    pub(super) async fn graph_of(&self, name: &DeclaredName, run: &Run) -> Result<Option<JobGraph>, DispatcherError> {
+        if let Ok(job) = self.dispatcher().job(run.job) {
+            return postcard::from_bytes::<JobGraph>(&job.record.submission.job_graph)
+                .map(Some)
+                .map_err(|error| DispatcherError::Internal(format!("the stored graph cannot be read: {error}")));
+        }
+
+        // The job of a paused name may have left the history.
+        match self.dispatcher().plan(&run.version.bundle, &self.request_of(name, &run.version, None)?).await {
+            Ok(plan) => Ok(Some(plan.job_graph)),
+            Err(error) if error.is_retryable() => Err(error),
+            Err(_) => Ok(None),
+        }
     }
 
     /// Refuses the state of an ended job if its owner has since started another job than `heir` from it.

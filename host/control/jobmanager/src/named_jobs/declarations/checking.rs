@@ -101,23 +101,10 @@ impl TenantNamedJobs {
         run: &Run,
         graph: &JobGraph,
     ) -> Result<(), DispatcherError> {
-        let dropped = match self.dispatcher().job(run.job) {
-            Ok(job) => {
-                let old: JobGraph = postcard::from_bytes(&job.record.submission.job_graph)
-                    .map_err(|error| DispatcherError::Internal(format!("the stored graph cannot be read: {error}")))?;
-                dropped_inputs(&old, graph)
-            }
-            // The job of a paused name may have left the history.
-            Err(_) => {
-                match self.dispatcher().plan(&run.version.bundle, &self.request_of(name, &run.version, None)?).await {
-                    Ok(old) => dropped_inputs(&old.job_graph, graph),
-                    Err(error) if error.is_retryable() => return Err(error),
-                    // There is no rollback to a version that cannot be planned.
-                    Err(_) => Vec::new(),
-                }
-            }
-        };
+        // There is no rollback to a version that cannot be planned.
+        let Some(old) = self.graph_of(name, run).await? else { return Ok(()) };
 
+        let dropped = dropped_inputs(&old, graph);
         let Some(why) = dropped.first() else { return Ok(()) };
         Err(DispatcherError::Conflict(format!(
             "{why}: check the name. To drop the position in that input, set allow-non-restored-state"
