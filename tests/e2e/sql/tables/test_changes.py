@@ -2,6 +2,7 @@
 
 import json
 import re
+import subprocess
 import threading
 import time
 
@@ -179,6 +180,19 @@ def test_new_code_of_a_function_is_refused_if_state_has_its_old_results(sql: Sql
     start(resumes, 2)
     post(sql, "factors", {"v": 100})
     until(lambda: '"v":400' in sql.rest("streams/products"))
+
+
+def test_new_code_of_a_function_warns_about_the_tables_that_keep_the_old_one(sql: Sql) -> None:
+    def define(factor: int, statements: str = "") -> str:
+        (sql.folder / "math.wasm").write_bytes(multiplier(factor))
+        script = f"USE CATALOG millrace; CREATE OR REPLACE FUNCTION times(v INT) RETURNS INT AS 'math.f'; {statements}"
+        command = [str(BINARY), "sql", "-m", sql.address, f"--functions={sql.folder}/math.wasm"]
+        return subprocess.run(command, input=script, capture_output=True, text=True, check=True).stderr
+
+    define(2, "CREATE MATERIALIZED TABLE doubled AS SELECT times(v) AS v FROM (VALUES (1)) AS t (v);")
+    assert "still uses" not in define(2)
+    assert '"doubled" still uses the earlier definition' in define(3)
+    sql.run("USE CATALOG millrace; DROP MATERIALIZED TABLE doubled; DROP FUNCTION times")
 
 
 def test_a_changed_join_of_two_lists_is_refused_instead_of_missing_rows(sql: Sql) -> None:

@@ -138,7 +138,11 @@ fn outdated(catalog: &Catalog) -> BTreeSet<String> {
     let newest =
         catalog.objects.iter().filter_map(|(name, it)| Some((name, it.materialized.as_ref()?.versions().last()?)));
     let warning = |(name, version): (&String, &TableVersion)| {
-        let is_changed = |entry: &&Entry| catalog.objects.get(&entry.name).is_some_and(|now| now.entry != **entry);
+        let is_changed = |entry: &&Entry| {
+            let Some(now) = catalog.objects.get(&entry.name) else { return false };
+            let has_new_code = now.kind == ObjectKind::Function && now.bundle != version.query.functions;
+            has_new_code || now.entry != **entry
+        };
         let used = &version.query.entries.iter().find(is_changed)?.name;
         Some(format!(
             "the materialized table \"{name}\" still uses the earlier definition of \"{used}\": repeat its statement \
