@@ -99,6 +99,8 @@ pub(crate) struct Catalog {
     pub persistent: Option<Box<Self>>,
     /// The entries that have been looked up, from which dependencies are recorded.
     pub looked_up: RefCell<BTreeSet<String>>,
+    /// Warnings about the statements that were bound with this layer.
+    pub warnings: RefCell<BTreeSet<String>>,
 }
 
 /// Returns an object's key in the catalog. Functions have a separate, case-insensitive namespace.

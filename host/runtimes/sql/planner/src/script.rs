@@ -152,6 +152,10 @@ impl<'a> ScriptPlanner<'a> {
             for statement in parse(number, &file.text, &self.options.variables)? {
                 self.plan_statement(file, statement)?;
             }
+            // A session has already shown the warnings about the declarations that it replays.
+            if self.options.continues && number == 0 {
+                self.catalog.warnings.get_mut().clear();
+            }
         }
         Ok(())
     }
@@ -242,6 +246,7 @@ impl<'a> ScriptPlanner<'a> {
 
     fn finish(self) -> Script {
         let (graph, outcome, table_plan) = self.job.finish(&self.catalog, self.options.input_owner.as_deref());
+        let of_binding = Vec::from_iter(self.catalog.warnings.take());
         Script {
             lists_materialized: self.lists_materialized && outcome.is_none(),
             outcome: outcome.or(self.answer).unwrap_or(Outcome::Declared),
@@ -250,7 +255,7 @@ impl<'a> ScriptPlanner<'a> {
             job_options: self.session.job_options(),
             paths: graph.paths.clone(),
             declarations: self.declarations,
-            warnings: [self.persistent.warnings, graph.warnings.clone()].concat(),
+            warnings: [self.persistent.warnings, of_binding, graph.warnings.clone()].concat(),
             data_warnings: self.persistent.data_warnings.union(&graph.data_warnings).cloned().collect(),
             catalog: self.persistent.usage,
             reads_stored: graph.stored_input.is_some(),

@@ -52,6 +52,23 @@ pub(super) fn assign(at: Position, value: Expr, to: &Type, target: &str) -> Resu
     at.locate(cast(value, to))
 }
 
+/// Returns whether an assignment can drop decimal places. As in sources, less than a millisecond does not count.
+fn loses_fraction(from: &Type, to: &Type) -> bool {
+    match (from, to) {
+        (Type::Float | Type::Double, Type::Decimal(..)) => true,
+        (Type::Decimal(_, given), Type::Decimal(_, kept)) => kept < given,
+        (
+            Type::Time(given) | Type::Timestamp(given) | Type::TimestampLtz(given),
+            Type::Time(kept @ ..3) | Type::Timestamp(kept @ ..3) | Type::TimestampLtz(kept @ ..3),
+        ) => kept < given,
+        (Type::Array(from), Type::Array(to)) | (Type::Map(_, from), Type::Map(_, to)) => loses_fraction(from, to),
+        (Type::Row(from), Type::Row(to)) => {
+            from.iter().zip(to.iter()).any(|(from, to)| loses_fraction(&from.ty, &to.ty))
+        }
+        _ => false,
+    }
+}
+
 fn check_size(at: Position, size: usize) -> Result<()> {
     if size > exprs::SIZE_MAX {
         return at.fail(format!(
@@ -257,7 +274,16 @@ impl Binder<'_> {
 
         let mut converted = Vec::new();
         for (index, (value, ty)) in arguments.into_iter().zip(&function.arguments).enumerate() {
-            converted.push(assign(at, value, ty, &format!("argument {} of {name}", index + 1))?);
+            let argument = format!("argument {} of {name}", index + 1);
+            // Once the call is bound, this conversion cannot be told from a CAST that the user has written.
+            if loses_fraction(&value.ty, ty) {
+                self.catalog.warnings.borrow_mut().insert(format!(
+                    "{argument} loses digits, because its type {ty} has fewer decimal places than the value's type {}: \
+                     declare it with that type, or CAST the value",
+                    value.ty
+                ));
+            }
+            converted.push(assign(at, value, ty, &argument)?);
         }
         Ok(placeholder(USER_CALL, number, converted, function.result.clone()))
     }

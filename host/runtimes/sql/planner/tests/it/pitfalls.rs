@@ -65,3 +65,21 @@ fn a_bare_decimal_gives_a_warning_where_no_decoder_counts_its_rounded_values() {
     ];
     check(Counter::BareDecimals, &cases);
 }
+
+#[test]
+fn an_argument_that_loses_digits_gives_a_warning_unless_it_is_cast() {
+    for (parameter, argument, warns) in [
+        ("DECIMAL(10, 2)", "price", true),
+        ("DECIMAL(10, 2)", "whole * 1.125", true),
+        ("ARRAY<DECIMAL(10, 2)>", "ARRAY[1.125]", true),
+        ("TIMESTAMP(0)", "ts", true),
+        ("DECIMAL(10, 2)", "CAST(price AS DECIMAL(10, 2))", false),
+        ("DECIMAL(12, 2)", "whole", false),
+        ("TIMESTAMP(3)", "ts", false),
+    ] {
+        let function = format!("CREATE FUNCTION f(v {parameter}) RETURNS INT AS 'code.f';");
+        let text = format!("{TABLES}{function} SELECT f({argument}) FROM p JOIN s ON p.id = s.id");
+        let warnings = plan(&[File { name: String::new(), text }], &Options::default()).unwrap().warnings;
+        assert_eq!(warnings.concat().contains("argument 1 of f loses digits"), warns, "{argument}: {warnings:?}");
+    }
+}
