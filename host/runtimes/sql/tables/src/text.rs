@@ -1,7 +1,7 @@
 //! The text of a value that has no parts, as CSV and JSON share it.
 
 pub use millrace_formats::json::shown;
-use millrace_formats::notation::{Moment, parse_boolean_word};
+use millrace_formats::notation::{Moment, Scope, parse_boolean_word};
 use millrace_formats::numbers;
 use millrace_formats::time::loses_milliseconds;
 use millrace_formats::typed::Kind;
@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use sql_scalar::{Settings, Type, Value, write_text};
 
 use crate::dialect::{Decimals, Dialect, Times};
+use crate::notation::Notation;
 use crate::{nulled, times};
 
 /// Programs print a `DOUBLE` with at most this many digits. A longer number was meant to be exact.
@@ -101,7 +102,22 @@ fn hint(text: &str, ty: &Type, dialect: Dialect) -> Option<String> {
         _ if times::is_temporal(ty) => times::kind(ty),
         _ => Kind::Bytes,
     };
-    notation.values.hint(text, &kind)
+    let hint = notation.values.hint(text, &kind)?;
+
+    // Inference turns this option on, so the user may not know of it.
+    if dialect.is_exact && fits_if_rounded(text, ty, notation) {
+        let option = notation.values.names.key(Scope::Table, "exact-values");
+        return Some(format!("{hint}, or set '{option}' = 'false' to round it"));
+    }
+    Some(hint)
+}
+
+fn fits_if_rounded(text: &str, ty: &Type, notation: &Notation) -> bool {
+    if times::is_temporal(ty) {
+        return notation.values.times.parse(text, &times::kind(ty)).is_some();
+    }
+    let rounded = notation.values.numbers.to_standard(text).and_then(|text| parse_standard(&text, ty, Dialect::TYPED));
+    ty.is_numeric() && rounded.is_some()
 }
 
 fn temporal(moment: Moment, ty: &Type, dialect: Dialect) -> Option<Value> {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use sql_scalar::{Expr, Settings, Type, cast};
 use sql_syntax::ast::{self, ColumnKind, Options, TableDefinition};
 use sql_syntax::{Position, Result};
-use sql_tables::ChangelogMode;
+use sql_tables::{ChangelogMode, is_inference_mark};
 
 use super::binder::Binder;
 use super::expressions::assign;
@@ -83,7 +83,16 @@ impl Binder<'_> {
             return column.at.fail(unknown("column", &column.text, names.iter().map(String::as_str)));
         };
 
-        let time = exprs[position].clone();
+        let mut time = exprs[position].clone();
+
+        // The user has not chosen an inferred precision, and a lower one would not read the files.
+        if definition.options.iter().any(|(key, _)| is_inference_mark(&key.text)) {
+            time = match time.ty {
+                Type::Timestamp(4..) => column.at.locate(cast(time, &Type::Timestamp(3)))?,
+                Type::TimestampLtz(4..) => column.at.locate(cast(time, &Type::TimestampLtz(3)))?,
+                _ => time,
+            };
+        }
         if !matches!(time.ty, Type::Timestamp(0..=3) | Type::TimestampLtz(0..=3)) {
             return column.at.fail(format!(
                 "an event time column cannot have the type {}; declare it as TIMESTAMP(3) or TIMESTAMP_LTZ(3)",

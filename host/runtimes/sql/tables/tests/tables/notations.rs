@@ -225,3 +225,14 @@ fn a_time_that_loses_milliseconds_is_counted() {
         assert_eq!(counts, vec![("numValuesRounded.v".to_owned(), 1); count], "{text}");
     }
 }
+
+#[test]
+fn an_error_names_exact_values_if_turning_that_off_reads_the_value() {
+    for (ty, text, is_named) in
+        [(INSTANT, "2026-03-01T10:00:05.123456+00:00", true), (MONEY, "1.234", true), (Type::Int, "1.5", false)]
+    {
+        let error = read(&ty, "exact-values=true", text).unwrap_err();
+        assert_eq!(error.contains("'csv.exact-values' = 'false'"), is_named, "{error}");
+        assert_eq!(read(&ty, "exact-values=false", text).is_ok(), is_named, "{text}");
+    }
+}
