@@ -3,7 +3,7 @@
 //! Invariant: what it reads, [`crate::text::parse`] reads as the same value in the column's dialect.
 //! For anything else it returns `None`.
 
-use millrace_formats::time::unit_ns;
+use millrace_formats::time::{loses_milliseconds, unit_ns};
 use sql_scalar::calendar::DAY_SECONDS;
 use sql_scalar::{Builder, Span, Tag, Type, Value};
 
@@ -46,6 +46,8 @@ pub enum Shape {
         date: LastDate,
         needs_zone: bool,
         is_exact: bool,
+        /// The column for which rounded values are counted.
+        name: Option<&'static str>,
         ty: Type,
     },
     /// Only the general way reads it.
@@ -73,7 +75,8 @@ impl Shape {
             Type::Date => Self::Date(LastDate::default()),
             Type::Timestamp(_) | Type::TimestampLtz(_) => {
                 let needs_zone = matches!(ty, Type::TimestampLtz(_));
-                Self::Timestamp { date: LastDate::default(), needs_zone, is_exact: dialect.is_exact, ty: ty.clone() }
+                let (is_exact, name) = (dialect.is_exact, dialect.notation.map(|_| dialect.column()));
+                Self::Timestamp { date: LastDate::default(), needs_zone, is_exact, name, ty: ty.clone() }
             }
             _ => Self::Other,
         }
@@ -221,7 +224,7 @@ impl<'a> Scanner<'a> {
                 let unscaled = fits.then(|| digits * POWERS[missing]).filter(|unscaled| unscaled < bound)?;
                 column.set_int(row, signed(is_negative, unscaled)?);
             }
-            Shape::Timestamp { date, needs_zone, is_exact, ty } => {
+            Shape::Timestamp { date, needs_zone, is_exact, name, ty } => {
                 let (seconds, nanos) = self.timestamp(date, *needs_zone)?;
                 if *is_exact && !nanos.is_multiple_of(unit_ns(times::precision(ty))) {
                     return None;
@@ -229,6 +232,9 @@ impl<'a> Scanner<'a> {
                 if matches!(ty, Type::Timestamp(3) | Type::TimestampLtz(3)) {
                     column.set_word(row, Tag::Millis, seconds * 1000 + i64::from(nanos / times::MILLISECOND_NS));
                 } else {
+                    if let Some(name) = name.filter(|_| loses_milliseconds(nanos, times::precision(ty))) {
+                        sql_scalar::count(sql_scalar::Counter::RoundedValues, name);
+                    }
                     column.set(row, &times::from_seconds((seconds, nanos), ty));
                 }
             }

@@ -41,6 +41,17 @@ fn is_taken_by_fast_decoder(table: &Table, record: &str) -> bool {
 }
 
 #[test]
+fn the_fast_decoder_counts_a_timestamp_that_loses_milliseconds() {
+    for (format, before, after) in [("csv", "", ""), ("json", r#"{"v":""#, r#""}"#)] {
+        let table = stream(&[("v", Type::Timestamp(0))], &format!("format={format}"));
+        for fraction in [".75", ".000", ""] {
+            assert!(is_taken_by_fast_decoder(&table, &format!("{before}2026-01-31 08:00:00{fraction}{after}")));
+        }
+        assert!(take_counts().contains(&(Counter::RoundedValues.about("v"), 1)), "{format}");
+    }
+}
+
+#[test]
 fn an_inferred_table_counts_the_json_fields_that_it_lacks() {
     let renamed = r#"{"Amount":4}"#;
     let counted = (Counter::TruncatedRecords.about("Amount"), 1);
