@@ -3,6 +3,7 @@
 import gzip
 import io
 import json
+import subprocess
 from datetime import UTC, date, datetime
 from decimal import Decimal
 
@@ -73,6 +74,20 @@ def test_csv_in_another_notation_encoding_and_compression(sql: Sql) -> None:
     (sql.folder / "in.gz").write_bytes(gzip.compress(";día;n;n\r\n0;1.2.2026;1,5;NA\r\n1;13.2.2026;2,5;7\r\n".encode("utf-16")))
     rows = sql.rows(declared("connector=filesystem path=in.gz format=csv") + "SELECT column0, `día`, n, n_1 FROM t")
     assert rows == [[0, "2026-02-01", "1.5", None], [1, "2026-02-13", "2.5", 7]]
+
+
+def test_a_doubtful_guess_gives_a_warning_in_a_script_that_only_declares(sql: Sql) -> None:
+    (sql.folder / "in").write_text("id,weight\n1,12 kg\n")
+    script = declared(f"connector=filesystem path={sql.folder}/in format=csv")
+    done = subprocess.run([BINARY, "sql", "-m", sql.address], input=script, capture_output=True, text=True, check=True)
+    assert "'csv.fields.weight.number-units' = 'kg'" in done.stderr
+
+
+def test_inferred_microseconds_can_be_event_time(sql: Sql) -> None:
+    (sql.folder / "in").write_text('{"sent": "2026-03-01T10:00:05.123456+00:00"}\n')
+    events = table("t", "WATERMARK FOR sent AS sent", "connector=filesystem path=in format=json")
+    windows = "TUMBLE(TABLE t, DESCRIPTOR(sent), INTERVAL '1' MINUTE) GROUP BY window_start, window_end"
+    assert sql.rows(f"{events} SELECT COUNT(*) FROM {windows}") == [[1]]
 
 
 def test_a_value_beyond_the_sample_is_not_rounded(sql: Sql) -> None:

@@ -53,8 +53,9 @@ pub(crate) struct PlannedScript {
 pub(crate) struct HostWork {
     /// The connector and the options of an input whose schema the planner lacks.
     pub unknown_schema: Option<(String, String)>,
-    /// What the planner has inferred from a sample, and the key under which it expects that among the schemas.
-    pub inferred_schema: Option<(String, InputColumns)>,
+    /// What the planner has inferred from a sample: the key under which it expects that among the schemas, the columns,
+    /// and warnings about its guesses.
+    pub inferred_schema: Option<(String, InputColumns, Vec<String>)>,
     /// Set if the script says `USE CATALOG millrace`.
     pub catalog: Option<CatalogUse>,
     /// Whether it is a query on stored tables.

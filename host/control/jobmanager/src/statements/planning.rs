@@ -57,6 +57,8 @@ impl TenantStatements {
         let listing = self.tables().catalog().listing()?;
         let mut schemas = BTreeMap::new();
         let mut sample: Option<String> = None;
+        // These quote the sample, so they are kept out of the schemas, which become arguments of the job.
+        let mut doubts = Vec::new();
         loop {
             let mut args = run.args.clone();
             args.push(catalog_argument(&visible_entries(entries_of(&listing), role))?);
@@ -64,8 +66,9 @@ impl TenantStatements {
             args.extend(sample.take().map(|json| format!("--sql.sample={json}")));
             let PlannedScript { mut description, mut work } =
                 plan_script(&self.service.sandbox, &runtime, &args).await?;
-            if let Some((key, columns)) = work.inferred_schema.take() {
+            if let Some((key, columns, warnings)) = work.inferred_schema.take() {
                 schemas.insert(key, columns);
+                doubts.extend(warnings);
                 continue;
             }
 
@@ -89,6 +92,7 @@ impl TenantStatements {
             if work.lists_materialized {
                 self.tables().show_status(&mut description).await?;
             }
+            description.warnings.splice(..0, doubts);
             return Ok(Script { description, work, listing, schemas });
         }
     }

@@ -47,6 +47,12 @@ pub(super) struct Session {
     pub(super) waits: Waits,
 }
 
+fn print_warnings(warnings: &[String]) {
+    for warning in warnings {
+        eprintln!("Warning: {}.", text::one_line(warning));
+    }
+}
+
 impl Session {
     /// Adds a file that may only have declarations.
     pub(super) async fn declare(&mut self, name: String, statement: String) -> Result<()> {
@@ -58,6 +64,8 @@ impl Session {
         );
         if description.outcome == SqlOutcome::Catalog {
             self.attempt(&request).await?;
+        } else {
+            print_warnings(&description.warnings);
         }
         // Release 0.3 does not return them. The file may end in a comment, and may lack its semicolon.
         self.request.declarations = description.declarations.or(Some(request.statement + "\n;\n"));
@@ -71,6 +79,7 @@ impl Session {
         // As in Flink, a table of `CREATE TABLE … AS` stays declared if its job fails.
         self.request.declarations = description.declarations;
         if description.outcome == SqlOutcome::Declared {
+            print_warnings(&description.warnings);
             return Ok(SqlOutcome::Declared);
         }
         let mut reruns = 0;
@@ -125,7 +134,7 @@ impl Session {
         let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())?;
         let started = self.client.run_sql(request).await?;
         let description = &started.description;
-        started.warnings.iter().for_each(|warning| eprintln!("Warning: {}.", text::one_line(warning)));
+        print_warnings(&started.warnings);
         let Some(job) = &started.jobid else {
             match &started.rows {
                 Some(rows) => view::print_rows(description, rows, self.json)?,

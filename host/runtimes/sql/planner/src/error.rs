@@ -34,8 +34,9 @@ pub struct SqlError {
     pub excerpt: String,
     /// Set if planning needs this source's schema. The caller can fetch it, add it to `Options::schemas`, and retry.
     pub unknown_schema: Option<Box<NativeConnector>>,
-    /// Set if a schema was inferred from `Options::sample`. The caller adds it to `Options::schemas`, and retries.
-    pub inferred_schema: Option<Box<(String, InputColumns)>>,
+    /// Set if a schema was inferred from `Options::sample`. The caller adds it to `Options::schemas` under the key,
+    /// shows the warnings, and retries.
+    pub inferred_schema: Option<Box<(String, InputColumns, Vec<String>)>>,
 }
 
 impl SqlError {

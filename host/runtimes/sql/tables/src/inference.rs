@@ -4,8 +4,10 @@
 //! - The result is an ordinary table definition. Nothing is inferred while a job reads.
 //! - A column gets a type only if the table's own parser reads all its sampled values as that type, without rounding.
 //! - An option that the user has set is never overridden.
+//! - A doubtful guess gives a warning. An error would stop scripts for which that guess is right.
 
 mod csv_columns;
+mod csv_header;
 mod csv_syntax;
 mod draft;
 mod json_columns;
@@ -22,11 +24,16 @@ use crate::options::Options;
 use crate::schema::{schema, to_row_type};
 use crate::table::{Table, TableError};
 
+/// Maximum number of warnings about one table.
+const WARNINGS_MAX: usize = 8;
+
 /// The columns that a sample has shown.
 pub struct Inferred {
     pub schema: String,
     /// The options to append to the table's own. The first one is the [mark](is_inference_mark).
     pub options: Vec<(String, String)>,
+    /// The guesses that may be wrong, each with the option that corrects it.
+    pub warnings: Vec<String>,
 }
 
 /// Recognises the option that marks a table as inferred. The options before it are those that the user has written.
@@ -84,5 +91,12 @@ pub fn infer(table: &Table, sample: &[SampledFile]) -> Result<Inferred, TableErr
 
     let mut options = draft.table.options.split_off(table.options.len());
     options.append(&mut draft.column_options);
-    Ok(Inferred { schema, options })
+
+    let mut warnings = draft.warnings;
+    if warnings.len() > WARNINGS_MAX {
+        let further = warnings.split_off(WARNINGS_MAX - 1).len();
+        warnings.push(format!("{further} further guesses are doubtful; check the types with DESCRIBE"));
+    }
+    let warnings = warnings.iter().map(|warning| format!("the inferred table '{}': {warning}", table.name)).collect();
+    Ok(Inferred { schema, options, warnings })
 }

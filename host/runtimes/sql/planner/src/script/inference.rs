@@ -31,8 +31,8 @@ pub(super) struct Inference<'a> {
     pub sample: Option<&'a [SampledFile]>,
     /// The connector whose schema was missing.
     pub unknown: Option<NativeConnector>,
-    /// The schema that the sample has given, with its key.
-    pub inferred: Option<(String, InputColumns)>,
+    /// The schema that the sample has given, with its key and the warnings about it.
+    pub inferred: Option<(String, InputColumns, Vec<String>)>,
 }
 
 /// Parses column definitions, and adds those that the table does not have yet.
@@ -111,8 +111,8 @@ impl<'a> Inference<'a> {
         }
 
         if let Some(sample) = self.sample {
-            let Inferred { schema, options } = resolved.locate(sql_tables::infer(&resolved.table, sample))?;
-            self.inferred = Some((key, InputColumns { schema, options, ..InputColumns::default() }));
+            let Inferred { schema, options, warnings } = resolved.locate(sql_tables::infer(&resolved.table, sample))?;
+            self.inferred = Some((key, InputColumns { schema, options, ..InputColumns::default() }, warnings));
         } else {
             self.unknown = Some(source);
         }

@@ -1,20 +1,21 @@
-//! Finds the header of CSV files, and gathers the values of each column.
+//! Gathers the values of each column of CSV files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
+use millrace_formats::json::shown;
 use millrace_formats::sample::{SampledFile, column_names};
 use millrace_formats::typed::FIELDS_MAX;
 use sql_scalar::Field;
 
-use super::csv_syntax::{self, Record, TOP_RECORDS_MAX, records, usual_width};
+use super::csv_header::{self, begins_with_header, count_values, is_from_sink, title_length, top_records};
+use super::csv_syntax::{self, Record, records, usual_width};
 use super::draft::Draft;
-use super::spelling::{Class, proves_decimal_separator};
+use super::spelling::proves_decimal_separator;
 use super::values::{self, DecimalComma, Origin};
 use crate::table::TableError;
 
-/// The years that statistical tables use as column names.
-const YEARS: Range<u16> = 1800..2200;
+/// The words with which a line below the rows begins if it sums them up.
+const TOTALS: [&str; 6] = ["total", "totals", "grand total", "sum", "summe", "gesamt"];
 
 pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, TableError> {
     let Some(longest) = sample.iter().max_by_key(|file| file.text.len()) else { return Ok(Vec::new()) };
@@ -28,11 +29,15 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
 
     let declared = [draft.flag("header")?, draft.flag("ignore-first-line")?];
     let has_header = match declared {
-        [None, None] => detect_header(draft, longest)?,
+        [None, None] => csv_header::detect(draft, longest, sample)?,
         _ => declared.contains(&Some(true)),
     };
     if declared == [None, None] {
         draft.set("header", &has_header.to_string());
+    }
+
+    if has_header {
+        csv_header::check_is_no_title(draft, longest)?;
     }
 
     let mut columns = Columns::default();
@@ -45,8 +50,13 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
     if columns.has_trailing_delimiters {
         draft.set("extra-fields", "ignore-empty");
     }
-    if has_header && columns.has_empty_rows {
-        draft.set("empty-rows", "keep");
+    columns.decide_about_empty_rows(draft, has_header);
+    if let Some((path, word)) = &columns.total {
+        draft.warnings.push(format!(
+            "the last line of \"{path}\" begins with {}, and is read as a row; if it is a footer, leave it out with WHERE \
+             or 'csv.skip-prefix'",
+            shown(word)
+        ));
     }
 
     let origin = Origin::Csv(columns.decimal_comma(draft));
@@ -72,121 +82,6 @@ fn check_line_ends(draft: &Draft, file: &SampledFile) -> Result<(), TableError> 
     Ok(())
 }
 
-fn top_records(draft: &Draft, file: &SampledFile) -> Result<Vec<Record>, TableError> {
-    Ok(records(draft, &file.text)?.take(TOP_RECORDS_MAX).collect())
-}
-
-fn count_values(record: &[String]) -> usize {
-    record.iter().filter(|field| !field.is_empty()).count()
-}
-
-/// Returns whether the first record is a header, or `None` if no column has a type that could show it.
-fn begins_with_header(records: &[Record]) -> Option<bool> {
-    let (first, rows) = records.split_first()?;
-    let mut verdict = None;
-    for (at, field) in first.iter().enumerate() {
-        let own = Class::of(field);
-        let below = rows.iter().filter_map(|row| row.get(at)).map(|value| Class::of(value));
-        let below: Vec<Class> = below.filter(|class| *class != Class::Missing).collect();
-        let is_usual = |class: &Class| 2 * below.iter().filter(|other| *other == class).count() > below.len();
-
-        match Class::TYPED.into_iter().find(is_usual) {
-            _ if own == Class::Missing => {}
-            Some(usual) if usual != own => return Some(true),
-            _ if own.is_typed() && (below.is_empty() || below.contains(&own)) => verdict = Some(false),
-            _ => {}
-        }
-    }
-    verdict
-}
-
-/// Returns the number of records above the header, such as a title. The file source finds the header by its names.
-fn title_length(top: &[Record]) -> usize {
-    let (width, _) = usual_width(top);
-    // A record of the full width may be a sparse header or row, so it is never skipped on a guess.
-    let possible = &top[..possible_title_length(top)];
-
-    // Several lines with several values may be rows from before the file gained columns.
-    let is_like_row = |record: &&Record| count_values(record) > 1 && !record[0].starts_with('#');
-    if possible.iter().filter(is_like_row).count() > 1 {
-        return 0;
-    }
-    possible.iter().take_while(|record| record.len() != width || count_values(record) == 0).count()
-}
-
-/// Returns the number of records that look like a title, and are followed by one that looks like a header.
-fn possible_title_length(top: &[Record]) -> usize {
-    let (width, _) = usual_width(top);
-    let is_title =
-        |record: &&Record| count_values(record) <= 1 || 2 * record.len() <= width || record[0].starts_with('#');
-    let length = top.iter().take_while(is_title).count();
-
-    // A header with only one name looks like a title too, so the line below must prove to be the header.
-    let is_comment = |record: &Record| count_values(record) == 0 || record[0].starts_with('#') && record.len() < width;
-    let is_proved = begins_with_header(&top[length..]).unwrap_or_else(|| top[..length].iter().all(is_comment));
-    let has_number = |record: &Record| record.iter().any(|field| Class::of(field) == Class::Number);
-    if is_proved && !top.get(length).is_some_and(has_number) { length } else { 0 }
-}
-
-fn detect_header(draft: &Draft, file: &SampledFile) -> Result<bool, TableError> {
-    let failure = |why: &str| TableError::at("format", format!("the first line of \"{}\" could be {why}", file.path));
-
-    let top = top_records(draft, file)?;
-    let title_length = title_length(&top);
-    if title_length < possible_title_length(&top) && draft.get("skip-lines").is_none() {
-        return Err(failure(
-            "a title or the header; set 'csv.skip-lines' to the number of lines above the header, or set \
-             'csv.header' = 'true' if there are none",
-        ));
-    }
-
-    // If all columns are text, nothing tells, and most files have a header.
-    let top = &top[title_length..];
-    let verdict = begins_with_header(top);
-    let has_header = verdict != Some(false);
-    let [first, second, ..] = top else { return Ok(has_header) };
-
-    let has_numeric_names = has_numeric_names(first, second);
-    let is_doubtful =
-        if has_header { resembles_rows(first, &top[1..]) && !has_numeric_names } else { has_numeric_names };
-    if is_doubtful || (verdict.is_none() && lacks_typed_value(first, &top[1..])) {
-        return Err(failure("a header or data; set 'csv.header' = 'true' or 'csv.header' = 'false'"));
-    }
-    Ok(has_header)
-}
-
-/// Returns whether a record has a number, time or boolean where a row has one too.
-fn resembles_rows(first: &[String], rows: &[Record]) -> bool {
-    first.iter().enumerate().any(|(at, field)| {
-        let own = Class::of(field);
-        own.is_typed() && rows.iter().filter_map(|row| row.get(at)).any(|value| Class::of(value) == own)
-    })
-}
-
-/// Returns whether a record has no value where a row has a number, time or boolean. Its first field does not count,
-/// because pandas and R leave the name of their index empty.
-fn lacks_typed_value(first: &[String], rows: &[Record]) -> bool {
-    let is_typed_below = |at: usize| rows.iter().filter_map(|row| row.get(at)).any(|value| Class::of(value).is_typed());
-    first.iter().enumerate().any(|(at, field)| {
-        let is_index = at == 0 && field.is_empty();
-        !is_index && Class::of(field) == Class::Missing && is_typed_below(at)
-    })
-}
-
-/// Returns whether the numbers in the first record are years or positions, which may name columns.
-fn has_numeric_names(first: &[String], second: &[String]) -> bool {
-    let count_years = |record: &[String]| {
-        record.iter().filter(|field| field.parse::<u16>().is_ok_and(|number| YEARS.contains(&number))).count()
-    };
-    let typed = first.iter().filter(|field| Class::of(field).is_typed()).count();
-    let names_years = count_years(first) == typed && count_years(second) < typed;
-
-    // This is how pandas names the columns of an array.
-    let names = first.iter().skip_while(|field| field.is_empty());
-    let names_positions = typed > 1 && names.enumerate().all(|(at, field)| *field == at.to_string());
-    names_years || names_positions
-}
-
 /// Returns the number of fields in the longest record, without trailing delimiters.
 fn greatest_width(draft: &Draft, file: &SampledFile) -> Result<usize, TableError> {
     let last_value = |record: Record| record.iter().rposition(|field| !field.is_empty());
@@ -203,7 +98,13 @@ struct Columns {
     /// The number of columns in each file.
     widths: Vec<usize>,
     has_trailing_delimiters: bool,
-    has_empty_rows: bool,
+    /// Whether there are rows without values that are certainly data.
+    has_null_rows: bool,
+    /// Whether there are other rows without values between the rows of a file, and whether there are any below them.
+    has_inner_empty_rows: bool,
+    has_final_empty_rows: bool,
+    /// A file whose last row seems to sum up the others, and the first value of that row.
+    total: Option<(String, String)>,
 }
 
 impl Columns {
@@ -245,7 +146,7 @@ impl Columns {
         }
 
         // With one column, an empty line is the only way to write a missing value.
-        self.has_empty_rows |= width == 1 && file.text.trim().lines().any(str::is_empty);
+        self.has_null_rows |= width == 1 && file.text.trim().lines().any(str::is_empty);
 
         let targets = self.add_names(names);
         if targets.iter().collect::<BTreeSet<_>>().len() < width {
@@ -256,6 +157,8 @@ impl Columns {
         }
 
         let skipped = if has_header { title_length + 1 + draft.line_count("skip-lines-after-header")? } else { 0 };
+        let mut follows_empty_row = false;
+        let mut total = None;
         for record in records(draft, &file.text)?.skip(skipped) {
             // The job reports such a record. Its values may be in the wrong columns.
             if (record.len() < width && !allows_short) || (is_long(&record) && !allows_long) {
@@ -263,12 +166,43 @@ impl Columns {
             }
 
             self.has_trailing_delimiters |= record.len() > width;
-            self.has_empty_rows |= count_values(&record) == 0;
+            match record.iter().find(|value| !value.is_empty()) {
+                Some(first) => {
+                    self.has_inner_empty_rows |= std::mem::take(&mut follows_empty_row);
+                    let is_total = TOTALS.iter().any(|word| word.eq_ignore_ascii_case(first.trim_end_matches(':')));
+                    total = is_total.then(|| first.clone());
+                }
+                None if width == 1 || is_from_sink(file) => self.has_null_rows = true,
+                None => follows_empty_row = true,
+            }
+
             for (target, value) in targets.iter().zip(record).filter(|(_, value)| !value.is_empty()) {
                 self.values[*target].insert(value);
             }
         }
+
+        self.has_final_empty_rows |= follows_empty_row;
+        if let Some(word) = total {
+            self.total = Some((file.path.clone(), word));
+        }
         Ok(())
+    }
+
+    /// Spreadsheets leave empty rows at the end, which the source skips and counts. Any others may be rows of NULLs.
+    fn decide_about_empty_rows(&self, draft: &mut Draft, has_header: bool) {
+        const KEPT: &str = "lines that have only delimiters are read as rows of NULLs";
+        if draft.get("empty-rows").is_some() {
+            return;
+        }
+
+        if has_header && (self.has_null_rows || self.has_inner_empty_rows) {
+            draft.set("empty-rows", "keep");
+        }
+        if has_header && self.has_inner_empty_rows {
+            draft.warnings.push(format!("{KEPT}; set 'csv.empty-rows' to 'skip' if they are not data, or to 'keep'"));
+        } else if !has_header && (self.has_inner_empty_rows || self.has_final_empty_rows) {
+            draft.warnings.push(format!("{KEPT}; leave them out with WHERE, or set 'csv.empty-rows' = 'keep'"));
+        }
     }
 
     /// As in the file source, letter case matters only if it tells two columns apart.

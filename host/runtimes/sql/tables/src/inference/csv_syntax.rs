@@ -6,7 +6,7 @@ use millrace_formats::csv::{CsvParser, Fed, Syntax};
 use millrace_formats::line::{Line, LineEnd};
 
 use super::draft::Draft;
-use super::spelling::Class;
+use super::spelling::{Class, unit_of_number};
 use crate::csv::Csv;
 use crate::options::Options;
 use crate::table::TableError;
@@ -102,17 +102,48 @@ fn delimiter_of_first_record(draft: &Draft, text: &str) -> Result<&'static str, 
     Ok(widest.1)
 }
 
-/// Adds the options for whatever differs from RFC 4180.
-pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
-    let mut best = (None, DELIMITERS[0]);
+/// Returns whether all commas are inside numbers, as in `Tee;1,50`.
+fn has_commas_only_in_numbers(draft: &Draft, text: &str) -> Result<bool, TableError> {
+    let is_number = |field: &str| {
+        let is_digit = |sign: char| sign.is_ascii_digit();
+        let Some((whole, fraction)) = field.split_once(',') else { return false };
+        whole.ends_with(is_digit)
+            && fraction.starts_with(is_digit)
+            && !fraction.contains(',')
+            && unit_of_number(field).is_some()
+    };
+    Ok(records(draft, text)?.take(TOP_RECORDS_MAX).flatten().all(|field| !field.contains(',') || is_number(&field)))
+}
+
+/// Warns if another delimiter fits as well as the one that it returns.
+fn choose_delimiter(draft: &mut Draft, text: &str) -> Result<&'static str, TableError> {
+    let mut fits = Vec::new();
     for delimiter in DELIMITERS {
-        let own = fit(&draft.with("field-delimiter", delimiter), text)?;
-        if own > best.0 {
-            best = (own, delimiter);
+        fits.extend(fit(&draft.with("field-delimiter", delimiter), text)?.map(|fit| (fit, delimiter)));
+    }
+    fits.sort_by(|(one, _), (other, _)| other.cmp(one));
+    let Some(((best, chosen), others)) = fits.split_first() else { return delimiter_of_first_record(draft, text) };
+
+    for (rival, delimiter) in others.iter().filter(|(rival, _)| rival.regular_records == best.regular_records) {
+        if *chosen == "," && has_commas_only_in_numbers(&draft.with("field-delimiter", delimiter), text)? {
+            return Ok(*delimiter);
+        }
+        if rival.typed_percent == best.typed_percent {
+            draft.warnings.push(format!(
+                "its lines are split at '{chosen}', but '{delimiter}' fits them too; set 'csv.field-delimiter' to \
+                 the right one"
+            ));
         }
     }
-    let delimiter = if best.0.is_some() { best.1 } else { delimiter_of_first_record(draft, text)? };
-    draft.set("field-delimiter", delimiter);
+    Ok(*chosen)
+}
+
+/// Adds the options for whatever differs from RFC 4180.
+pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
+    if draft.get("field-delimiter").is_none() {
+        let delimiter = choose_delimiter(draft, text)?;
+        draft.set("field-delimiter", delimiter);
+    }
 
     let is_well_formed = |trial: &Draft| parse(trial, text, true).map(|mut all| all.all(|record| record.is_some()));
     if text.contains("\\\"") && !is_well_formed(draft)? && is_well_formed(&draft.with("escape-character", "\\"))? {

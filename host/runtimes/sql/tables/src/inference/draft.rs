@@ -13,12 +13,13 @@ pub struct Draft {
     pub prefix: String,
     /// The inferred options of single columns. They are kept apart, so that a wide table does not slow down each lookup.
     pub column_options: Vec<(String, String)>,
+    pub warnings: Vec<String>,
 }
 
 impl Draft {
     pub fn new(table: &Table, format: &str) -> Self {
         let table = Table { columns: Vec::new(), ..table.clone() };
-        Self { table, prefix: format!("{format}."), column_options: Vec::new() }
+        Self { table, prefix: format!("{format}."), column_options: Vec::new(), warnings: Vec::new() }
     }
 
     pub fn key(&self, name: &str) -> String {
@@ -60,7 +61,7 @@ impl Draft {
 
     /// Returns the options that apply to one column, as if they were those of a whole table.
     pub fn of_column(&self, path: &str) -> Self {
-        let mut column = Self { table: self.table.clone(), prefix: self.prefix.clone(), column_options: Vec::new() };
+        let mut column = Self::new(&self.table, self.prefix.trim_end_matches('.'));
         column.table.options.clear();
 
         for prefix in [&self.key(&format!("fields.{path}.")), &self.prefix] {

@@ -120,7 +120,12 @@ fn scalar_type(draft: &mut Draft, path: &str, values: &[&str]) -> Result<Type, T
     let mut allowed = values::null_marks(&options);
     allowed.extend(NON_FINITE);
     allowed.extend(options.get("null-literal"));
-    if !texts.iter().all(|text| allowed.contains(text)) {
+    if let Some(text) = texts.iter().find(|text| !allowed.contains(text)) {
+        draft.warnings.push(format!(
+            "the column `{path}` is STRING, because it has both strings such as {} and numbers or booleans; to compare \
+             its values as numbers, use TRY_CAST or declare the columns",
+            shown(text)
+        ));
         return Ok(Type::STRING);
     }
 

@@ -4,6 +4,12 @@ use millrace_formats::sample::NULL_MARKS;
 
 use crate::text::DOUBLE_DIGITS_MAX;
 
+/// A longer text beside a number is more likely a name.
+const UNIT_CHARS_MAX: usize = 5;
+
+/// What a number may contain besides digits: signs, parentheses and separators.
+const NUMBER_SIGNS: &str = "+-\u{2212}().,'\u{2019} \u{a0}\u{202f}";
+
 /// A rough class of values. It is enough to tell a header from the rows below it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Class {
@@ -55,6 +61,28 @@ pub fn is_boolean(text: &str) -> bool {
 pub fn is_code(text: &str) -> bool {
     text.strip_prefix('0').is_some_and(begins_with_digit)
         || text.strip_prefix('+').is_some_and(|rest| has_only_digits_and(rest, ""))
+}
+
+/// Recognises a result such as `2:1`. A time of day would have two digits for its minutes.
+pub fn is_score(text: &str) -> bool {
+    text.split_once(':').is_some_and(|(_, second)| second.len() == 1)
+}
+
+/// If a text may be a number as people write it, such as `1 200 kg`, returns its unit, which may be empty.
+pub fn unit_of_number(text: &str) -> Option<&str> {
+    let is_digit = |sign: char| sign.is_ascii_digit();
+    let unit = text.trim_matches(|sign| is_digit(sign) || NUMBER_SIGNS.contains(sign));
+    let has_other_signs = unit.contains(|sign| is_digit(sign) || "#;:_'".contains(sign));
+    if has_other_signs || unit.chars().count() > UNIT_CHARS_MAX || !text.contains(is_digit) {
+        return None;
+    }
+
+    // Letters before a number make it a name, as in `A12` or `Room 12`, unless they are a currency, as in `EUR 12`.
+    let follows_letters = unit.ends_with(char::is_alphabetic) && !text.ends_with(unit);
+    let is_currency = unit.len() == 3
+        && unit.bytes().all(|byte| byte.is_ascii_uppercase())
+        && text.strip_prefix(unit).is_some_and(|rest| rest.starts_with(char::is_whitespace));
+    (!follows_letters || is_currency).then_some(unit)
 }
 
 /// Returns whether a number has a fraction after this separator that cannot be a group of thousands.

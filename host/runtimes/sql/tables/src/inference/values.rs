@@ -1,13 +1,15 @@
 //! Chooses the type of one column from its sampled values, and adds the options that it needs.
 
+use std::collections::BTreeSet;
+
 use millrace_formats::json::shown;
 use millrace_formats::sample::NULL_MARKS;
 use sql_scalar::{Type, Value};
 
 use super::draft::Draft;
-use super::spelling::{date_part, date_patterns, fits_double, is_boolean, is_code};
+use super::spelling::{Class, date_part, date_patterns, fits_double, is_boolean, is_code, is_score, unit_of_number};
 use crate::table::TableError;
-use crate::text;
+use crate::{text, times};
 
 const DECIMAL_DIGITS_MAX: u8 = 38;
 
@@ -51,7 +53,10 @@ pub fn infer(draft: &mut Draft, path: &str, mut values: Vec<&str>, origin: Origi
         .any(|name| draft.get(&own_option(name)).is_some() || draft.get(name).is_some_and(is_compact));
 
     let mut column = Column { path, values, options: &options, needed_option: None };
-    let Some(ty) = column.choose_type(origin, prefers_time)? else { return Ok(Type::STRING) };
+    let Some(ty) = column.choose_type(origin, prefers_time)? else {
+        draft.warnings.extend(column.doubt_about_text(origin));
+        return Ok(Type::STRING);
+    };
 
     if let Some((name, value)) = &column.needed_option {
         draft.column_options.push((options.key(&own_option(name)), value.clone()));
@@ -213,7 +218,9 @@ impl Column<'_> {
         if !self.any(|value| value.contains(':')) {
             types.push(Type::Date);
         }
-        types.extend([0, 3].map(Type::Time));
+        if self.has_option(&["time-format"]) || !self.any(is_score) {
+            types.extend([0, 3].map(Type::Time));
+        }
         types.extend([3, 6, 9].map(Type::TimestampLtz));
         types.extend([3, 6, 9].map(Type::Timestamp));
         self.first_fitting(options, &types)
@@ -259,12 +266,93 @@ impl Column<'_> {
         Ok(Some(ty))
     }
 
+    /// Returns a warning if the values have become text, although they may be meant as numbers or dates.
+    fn doubt_about_text(&self, origin: Origin) -> Option<String> {
+        let path = self.path;
+        if let Some(settings) = self.settings_for_numbers(origin) {
+            let example = self.values.iter().find(|value| value.parse::<f64>().is_err()).unwrap_or(&self.values[0]);
+            return Some(format!(
+                "the column `{path}` is STRING, so it is compared as text; if values such as {} are numbers, set \
+                 {settings}",
+                shown(example)
+            ));
+        }
+
+        let is_number = |value: &str| Class::of(value) == Class::Number;
+        let may_be_numbers = origin != Origin::JsonStrings && !self.any(is_code);
+        let (what, is_usual): (&str, &dyn Fn(&str) -> bool) = if may_be_numbers && self.most(is_number) {
+            ("numbers", &is_number)
+        } else if self.most(is_date) {
+            ("dates", &is_date)
+        } else {
+            return None;
+        };
+
+        let advice = match self.values.iter().find(|value| !is_usual(value)) {
+            Some(other) => format!(
+                "if {} stands for a missing value, list it in {}; if it is part of a title, a second header or a \
+                 footer, skip or remove that line",
+                shown(other),
+                self.option("null-values")
+            ),
+            None if what == "dates" => {
+                format!("list their formats in {}, or set {}", self.option("date-format"), self.option("time-zone"))
+            }
+            // Digits with several points or commas are versions, addresses or lists.
+            None => return None,
+        };
+        Some(format!("the column `{path}` is STRING, although most of its values look like {what}; {advice}"))
+    }
+
+    fn most(&self, test: impl Fn(&str) -> bool) -> bool {
+        2 * self.values.iter().filter(|value| test(value)).count() > self.values.len()
+    }
+
+    /// Returns the settings with which all values would be numbers.
+    fn settings_for_numbers(&self, origin: Origin) -> Option<String> {
+        let mut units: BTreeSet<&str> = self.values.iter().copied().map(unit_of_number).collect::<Option<_>>()?;
+        units.remove("");
+
+        // Several units cannot be ignored, and JSON quotes a plain number only if it is meant as text.
+        let is_plain = self.all(|value| value.parse::<f64>().is_ok());
+        if units.len() > 1 || is_plain || self.any(is_code) || self.all(is_address) {
+            return None;
+        }
+
+        let unit = units.first().map(|unit| ("number-units", *unit));
+        let mut separators = [Some(" "), Some(","), Some(".")];
+        if unit.is_some() {
+            separators[0] = None;
+        }
+        if origin == Origin::Csv(DecimalComma::Likely) {
+            separators.swap(1, 2);
+        }
+
+        for separator in separators {
+            let needed = unit.into_iter().chain(separator.map(|sign| ("thousands-separator", sign)));
+            let trial = needed.clone().fold(self.options.clone(), |trial, (name, value)| trial.with(name, value));
+            // The separator may contradict one that the user has set.
+            if let Ok(Some(_)) = self.number_type(&trial) {
+                let settings: Vec<_> = needed.map(|(name, value)| self.setting(name, value)).collect();
+                return Some(settings.join(" and "));
+            }
+        }
+        None
+    }
+
+    /// Returns the quoted name of one of this column's options.
+    fn option(&self, name: &str) -> String {
+        format!("'{}fields.{}.{name}'", self.options.prefix, self.path.replace('\'', "''"))
+    }
+
+    fn setting(&self, name: &str, value: &str) -> String {
+        format!("{} = '{value}'", self.option(name))
+    }
+
     fn ambiguity(&self, what: &str, example: &str, choices: &[(&str, &str)]) -> TableError {
         let path = self.path;
         let prefix = &self.options.prefix;
-        let column_prefix = format!("{prefix}fields.{}.", path.replace('\'', "''"));
-        let settings: Vec<_> =
-            choices.iter().map(|(name, value)| format!("'{column_prefix}{name}' = '{value}'")).collect();
+        let settings: Vec<_> = choices.iter().map(|(name, value)| self.setting(name, value)).collect();
         let mut general: Vec<_> = choices.iter().map(|(name, _)| format!("'{prefix}{name}'")).collect();
         general.dedup();
 
@@ -280,4 +368,9 @@ impl Column<'_> {
 
 fn is_address(text: &str) -> bool {
     text.parse::<std::net::Ipv4Addr>().is_ok()
+}
+
+/// Recognises a date in digits, which a time of day may follow.
+fn is_date(text: &str) -> bool {
+    date_patterns(text).is_some() || times::parse(date_part(text), &Type::Date).is_some() && text.contains('-')
 }

@@ -4,16 +4,21 @@ use millrace_formats::sample::SampledFile;
 
 use crate::harness::table;
 
-/// Returns the schema and the added options, or the error. In `files`, `~` ends a line and `&` ends a file.
+/// Returns the schema, the added options and the warnings, or the error. In `files`, `~` ends a line, `&` ends a file, and
+/// `@` begins a file that a sink has written.
 fn infer(format: &str, options: &str, files: &str) -> String {
-    let file = |text: &str| SampledFile { path: "/in".to_owned(), text: text.replace('~', "\n") };
-    let sample: Vec<_> = files.split('&').map(file).collect();
+    let file = |(number, text): (usize, &str)| {
+        let name = if text.starts_with('@') { "part" } else { "in" };
+        SampledFile { path: format!("/{name}-{number}"), text: text.trim_start_matches('@').replace('~', "\n") }
+    };
+    let sample: Vec<_> = files.split('&').enumerate().map(file).collect();
     let declared = table(&[], &format!("connector=filesystem path=/in format={format} {options}"));
 
     match sql_tables::infer(&declared, &sample) {
         Ok(found) => {
             let options: Vec<_> = found.options.iter().map(|(key, value)| format!("{key}={value}")).collect();
-            format!("({}) {}", found.schema.replace('`', ""), options.join(" "))
+            let warnings = if found.warnings.is_empty() { "no warning".to_owned() } else { found.warnings.join(" ") };
+            format!("({}) {} {warnings}", found.schema.replace('`', ""), options.join(" "))
         }
         Err(error) => error.message,
     }
@@ -78,6 +83,62 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         a~1&b~2 => shares no column
         ${secret:A}~1 => contains '${'
         ~ => no records
+        "#,
+    );
+}
+
+#[test]
+fn a_file_is_read_as_it_was_meant_or_gives_a_warning() {
+    check(
+        "csv",
+        r#"
+        name,town~Ada,Paris~Bo,Leeds => (name STRING, town STRING) AND no warning
+        Name,Town~Ada,Paris&Name,Town~Bo,Leeds => (Name STRING, Town STRING) AND no warning
+        Ada,Paris~Bo,Leeds => could be a row
+        Ada,Paris~Bo,Leeds WITH csv.header=false => no warning
+        @Ada,Paris~Bo,Leeds => could be a row
+        @Ada,Paris~Bo,Paris => header=false AND no warning
+        @Ada,Paris~Bo,Leeds&@Cy,Rome => header=false AND no warning
+        @Ada,Paris => header=false
+        @name,town~Ada,Paris~Bo,Paris&@name,town~Cy,Rome => (name STRING, town STRING) AND no warning
+        Tee;1,50~Milch;2,75 => (column0 STRING, column1 DOUBLE) AND delimiter=; AND no warning
+        Tee;Bio;1,50~Milch;Bio;2,75 => (column0 STRING, column1 STRING, column2 DOUBLE)
+        Lee, Ann;Rome~Ray, Bo;Oslo WITH csv.header=false => ';' fits them too
+        game,score~a,2:1~b,3:10 => (game STRING, score STRING)
+        id,item~1,tea~,~, => header=true no warning
+        id,item~1,tea~,~2,milk => empty-rows=keep AND 'csv.empty-rows' to 'skip'
+        @id,item~1,tea~,~2,milk => empty-rows=keep AND no warning
+        1,tea~2,milk~, => rows of NULLs
+        Staff,~name,town~Ada,Paris => could be a title
+        ,name~0,ann~1,bob => no warning
+        Sales,May,~id,item,price~1,tea,2~2,milk,3 WITH csv.header=true => a second header
+        item,price~tea,2~milk,3~Total,5 => begins with 'Total'
+        "#,
+    );
+}
+
+#[test]
+fn numbers_and_dates_that_become_text_give_a_warning() {
+    check(
+        "csv",
+        r#"
+        id,a~1,12 kg~2,1.5 kg => (id BIGINT, a STRING) AND set 'csv.fields.a.number-units' = 'kg'
+        id,a~1,12 kg~2,1.5 kg WITH csv.fields.a.number-units=kg => (id BIGINT, a DOUBLE) AND no warning
+        id,a~1,"$1,200"~2,$5 => 'csv.fields.a.number-units' = '$' and 'csv.fields.a.thousands-separator' = ','
+        id;a~1;1,50 €~2;2,75 € => '€' and 'csv.fields.a.thousands-separator' = '.'
+        id,a~1,1 200~2,15 => set 'csv.fields.a.thousands-separator' = ' '
+        id,a~1,5~2,6~3,unknown => 'unknown' stands for a missing value
+        id,a~1,2026-01-31~2,2026-02-01~3,open => look like dates
+        id,a~1,13/2/2026~2,2/13/2026 => 'csv.fields.a.date-format'
+        id,a,b,c,d,e~1,A12,12 Main St,007,10.0.0.1,1.2.3~2,A13,3 Hill Rd,12,10.0.0.2,1.2.4 => no warning
+        "#,
+    );
+    check(
+        "json",
+        r#"
+        {"a":"12%"}~{"a":"7%"} => 'json.fields.a.number-units' = '%'
+        {"a":1}~{"a":"2"} => both strings
+        {"a":"1"}~{"a":"2"} => no warning
         "#,
     );
 }
