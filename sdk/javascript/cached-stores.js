@@ -335,7 +335,7 @@ export class CachedMapStore extends CachedStore {
 
   /** @param {unknown} entryKey */
   nameOf(entryKey) {
-    if (isSafeInteger(entryKey)) return stringify(entryKey);
+    if (isSafeInteger(entryKey)) return "" + entryKey;
     const plain = copyPlain(entryKey);
     if (Array.isArray(plain) && plain.every(isKeyPart)) return stringify(plain);
 

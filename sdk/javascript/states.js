@@ -38,6 +38,21 @@ rememberOptions(states, { map: 1, list: 1, broadcast: 1, operatorList: 1, unionL
 /** Returns the text of an entry or element. @param {import("./values.js").Values} values @param {unknown} value */
 const textOf = (values, value) => stringify(values.state(value));
 
+/** The JSON of some recent keys of entries that are strings. In QuickJS, `stringify` costs far more than a look-up. */
+const quoted = new Map();
+const QUOTED_KEYS_MAX = 2_048;
+const QUOTED_LENGTH_MAX = 128;
+
+/** Returns the name of an entry whose key is not in `quoted`. @param {StoredMap["store"]} store @param {unknown} key */
+function nameOf(store, key) {
+  if (typeof key !== "string") return store.nameOf(key);
+
+  const name = stringify(key);
+  if (quoted.size === QUOTED_KEYS_MAX) quoted.clear();
+  if (key.length <= QUOTED_LENGTH_MAX) quoted.set(key, name);
+  return name;
+}
+
 /** Warns, once for an operator, that a change to an item of a list state is lost. */
 export class ListCheck {
   #readsLeft = SAMPLED_RECORDS;
@@ -157,12 +172,16 @@ export class StoredMap {
   get(key) {
     const { store } = this;
     if (this.batch.current !== this.context) this.batch.of(this.context);
-    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    const name = quoted.get(key) ?? nameOf(store, key);
     const lent = this.lent?.get(name);
     if (lent) return lent.value;
 
     const text = store.get(this.key, name);
     if (text === undefined) return undefined;
+    // Of all JSON, only numbers convert to a number, and that is faster than parsing them.
+    const number = +text;
+    if (number - number === 0) return number;
+
     const parsed = parse(text);
     if (typeof parsed !== "object" || parsed === null) return parsed;
 
@@ -179,17 +198,17 @@ export class StoredMap {
   /** @param {unknown} key */
   has(key) {
     if (this.batch.current !== this.context) this.batch.of(this.context);
-    return this.store.get(this.key, typeof key === "string" ? stringify(key) : this.store.nameOf(key)) !== undefined;
+    return this.store.get(this.key, quoted.get(key) ?? nameOf(this.store, key)) !== undefined;
   }
 
   /** @param {unknown} key @param {unknown} value */
   set(key, value) {
     const { store } = this;
     if (this.batch.current !== this.context) this.batch.of(this.context);
-    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    const name = quoted.get(key) ?? nameOf(store, key);
     // The quotient is 1 for finite numbers other than 0 and -0.
-    const isJson = typeof value === "number" ? value / value === 1 : typeof value === "string";
-    const stored = stringify(isJson ? value : store.values.state(value));
+    const isNumber = typeof value === "number" && value / value === 1;
+    const stored = isNumber ? "" + value : stringify(typeof value === "string" ? value : store.values.state(value));
     if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
 
     store.put(this.key, name, stored);
@@ -202,7 +221,7 @@ export class StoredMap {
   delete(key) {
     const { store } = this;
     if (this.batch.current !== this.context) this.batch.of(this.context);
-    const name = typeof key === "string" ? stringify(key) : store.nameOf(key);
+    const name = quoted.get(key) ?? nameOf(store, key);
     if (this.readOnly !== undefined) throw refusedChange(this.readOnly);
 
     const had = store.get(this.key, name) !== undefined;
@@ -237,7 +256,7 @@ export class StoredMap {
       const value = pair[1];
       if (typeof value !== "object" || value === null) continue;
 
-      const name = typeof pair[0] === "string" ? stringify(pair[0]) : store.nameOf(pair[0]);
+      const name = quoted.get(pair[0]) ?? nameOf(store, pair[0]);
       const lent = (this.lent ??= new Map()).get(name);
       if (lent) pair[1] = lent.value;
       else this.lent.set(name, { name, stored: textOf(store.values, value), value });
