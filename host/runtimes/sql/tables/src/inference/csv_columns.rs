@@ -7,7 +7,7 @@ use millrace_formats::sample::{SampledFile, column_names};
 use millrace_formats::typed::FIELDS_MAX;
 use sql_scalar::Field;
 
-use super::csv_header::{self, begins_with_header, count_values, is_from_sink, title_length, top_records};
+use super::csv_header::{self, begins_with_header, is_from_sink, title_length, top_records};
 use super::csv_syntax::{self, Record, records, usual_width};
 use super::draft::Draft;
 use super::spelling::proves_decimal_separator;
