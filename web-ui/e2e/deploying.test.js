@@ -219,3 +219,16 @@ test("a draft survives a reload, belongs to its tenant, and is deleted at sign-o
     }
   });
 });
+
+test("a page deploys nothing after another tab has signed in for another tenant", async () => {
+  const [token, otherToken] = [await addTenant(cluster, "wayne"), await addTenant(cluster, "stark")];
+
+  await visit(token, "starter/totals.sql", async (page) => {
+    await editorOf(page).waitFor();
+    await page.evaluate((body) => fetch("v1/session", { method: "POST", headers: { "content-type": "application/json" }, body }), JSON.stringify({ token: otherToken }));
+    await press(page, "Deploy");
+
+    await page.getByRole("alert").first().waitFor();
+    assert.deepEqual((await cluster.as("stark").request("GET", "/deployments")).deployments, []);
+  });
+});

@@ -4,6 +4,7 @@
  */
 import { reportAnswer, reportSilence } from "../live/status";
 import { ApiError, errorOf } from "./errors";
+import { CHOSEN_TENANT } from "./tenant";
 import { requestUrl, tenantHeaders } from "./urls";
 
 /** How long an answer may take; peeks wait up to 5 s for records. */
@@ -21,12 +22,15 @@ type Change = "POST" | "PUT" | "PATCH" | "DELETE";
 export async function request(method: "GET" | Change, path: string, body?: BodyInit, headers?: Record<string, string>,
   timeoutMs = method === "GET" ? ANSWER_MS_MAX : CHANGE_MS_MAX): Promise<Response> {
   const url = requestUrl(path);
+  // The session has to say whose it is, even if that is no longer the page's tenant.
+  const tenant = path === "/session" ? tenantHeaders(CHOSEN_TENANT) : tenantHeaders();
+
   let response: Response;
   try {
     response = await fetch(url, {
       method,
       signal: AbortSignal.timeout(timeoutMs),
-      headers: { ...tenantHeaders(), ...headers },
+      headers: { ...tenant, ...headers },
       ...(body === undefined ? {} : { body }),
     });
   } catch (cause) {

@@ -38,7 +38,11 @@ function versionForm(version: NewVersion): FormData {
   const add = (field: string, value: string | number | boolean) => form.append(field, new Blob([`${value}`]));
 
   if (typeof code === "string") add("jar-id", code);
-  for (const file of files) form.append("file", file, file.name);
+  for (const file of files) {
+    // A browser would escape these characters, and so add another file instead of replacing this one.
+    if (/["\r\n]/.test(file.name)) throw new Error(`A browser cannot send the name ${file.name}. Upload a ZIP archive with this file instead.`);
+    form.append("file", file, file.name);
+  }
   for (const arg of args) add("arg", arg);
   for (const [name, value] of Object.entries(env)) add("env", `${name}=${value}`);
   for (const [name, value] of Object.entries(options)) add("option", `${name}=${value}`);

@@ -1,15 +1,39 @@
 /**
  * What the user has typed and not yet deployed. A draft survives a reload, because it is in the tab's session storage.
  *
- * Invariants: a draft's key names its tenant, and signing out deletes the drafts of all open tabs.
+ * Invariants: a draft's key names its tenant and role, and signing out deletes the drafts of all tabs.
  */
 import { useState } from "react";
 import { useSession } from "./session";
+import type { SessionInfo } from "./types";
 
 const SIGN_OUT_CHANNEL = "millrace-sign-out";
 
-function keyOf(tenant: string | undefined, name: string): string {
-  return `millrace-draft-${tenant}/${name}`;
+const DRAFT_PREFIX = "millrace-draft-";
+const SIGN_OUT_TIME = "millrace-signed-out-at";
+
+/** A tab that was showing another site has missed the message about a sign-out. Its drafts then have an older prefix. */
+function currentPrefix(): string {
+  let time: string | null = null;
+  try {
+    time = localStorage.getItem(SIGN_OUT_TIME + location.pathname);
+  } catch {
+    // A browser that refuses storage keeps no drafts either.
+  }
+  return `${DRAFT_PREFIX}${location.pathname}#${time}/`;
+}
+
+function keyOf(session: SessionInfo | undefined, name: string): string {
+  return `${currentPrefix()}${session?.tenant}/${session?.role}/${name}`;
+}
+
+function deleteSignedOutDrafts(): void {
+  const isSignedOut = (key: string) => key.startsWith(`${DRAFT_PREFIX}${location.pathname}#`) && !key.startsWith(currentPrefix());
+  try {
+    for (const key of Object.keys(sessionStorage).filter(isSignedOut)) sessionStorage.removeItem(key);
+  } catch {
+    // As above.
+  }
 }
 
 function read<T>(key: string): T | null {
@@ -38,19 +62,29 @@ export interface Draft<T> {
   isStored: boolean;
   /** Null deletes the draft. */
   set: (value: T | null) => void;
+  /** Returns a function that deletes the draft unless it has changed since this call. It works after the page is left. */
+  prepareDeletion: () => () => void;
 }
 
 /** A component whose `name` can change needs it in its `key`. */
 export function useDraft<T>(name: string): Draft<T> {
-  const key = keyOf(useSession().data?.tenant, name);
+  const key = keyOf(useSession().data, name);
   const [state, setState] = useState(() => ({ value: read<T>(key), isStored: true }));
-  return { ...state, set: (value) => setState({ value, isStored: write(key, value) }) };
+  const set = (value: T | null) => setState({ value, isStored: write(key, value) });
+
+  const prepareDeletion = () => {
+    const before = JSON.stringify(read(key));
+    return () => {
+      if (JSON.stringify(read(key)) === before) set(null);
+    };
+  };
+  return { ...state, set, prepareDeletion };
 }
 
 /** Returns a function that leaves a draft for another page. */
 export function useDraftWriter(): (name: string, value: unknown) => void {
-  const tenant = useSession().data?.tenant;
-  return (name, value) => void write(keyOf(tenant, name), value);
+  const session = useSession().data;
+  return (name, value) => void write(keyOf(session, name), value);
 }
 
 /** Loads the page again, so that the next user finds nothing of this one. */
@@ -60,6 +94,12 @@ function forgetUser(): void {
 }
 
 export function forgetUserInAllTabs(): void {
+  try {
+    localStorage.setItem(SIGN_OUT_TIME + location.pathname, `${Date.now()}`);
+  } catch {
+    // The open tabs still get the message.
+  }
+
   // oxlint-disable-next-line unicorn/require-post-message-target-origin -- A channel has no target origin.
   new BroadcastChannel(SIGN_OUT_CHANNEL).postMessage(location.pathname);
   forgetUser();
@@ -67,6 +107,14 @@ export function forgetUserInAllTabs(): void {
 
 /** Several clusters may share an origin, each below its own path. */
 export function followSignOuts(): void {
+  deleteSignedOutDrafts();
+
+  // The Back button may bring the page back without loading it.
+  const prefixAtLoad = currentPrefix();
+  addEventListener("pageshow", () => {
+    if (currentPrefix() !== prefixAtLoad) forgetUser();
+  });
+
   new BroadcastChannel(SIGN_OUT_CHANNEL).addEventListener("message", ({ data }) => {
     if (data === location.pathname) forgetUser();
   });

@@ -3,13 +3,23 @@ import { useQuery } from "@tanstack/react-query";
 import { getJson, sendJson } from "./client";
 import { hasStatus } from "./errors";
 import { keys } from "./keys";
+import { bindPageTo } from "./tenant";
 import type { Role, SessionInfo } from "./types";
 
 /** Roles in ascending order: each role includes the permissions of the roles before it. */
 export const ROLES: readonly Role[] = ["viewer", "operator", "developer", "admin"];
 
+async function loadSession(): Promise<SessionInfo> {
+  const session = await getJson<SessionInfo>("/session");
+  if (bindPageTo(session.tenant)) return session;
+
+  // Nothing that the page shows or has cached may carry over to another tenant.
+  location.reload();
+  return await new Promise(() => {});
+}
+
 export function useSession() {
-  return useQuery({ queryKey: keys.session, queryFn: () => getJson<SessionInfo>("/session"), staleTime: Infinity });
+  return useQuery({ queryKey: keys.session, queryFn: loadSession, staleTime: Infinity });
 }
 
 /** Returns whether a request failed because it had no valid token. */

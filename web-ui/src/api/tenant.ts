@@ -10,3 +10,16 @@ export function tenantOf(hash: string): string | null {
 
 /** Null: the user's own tenant. */
 export const CHOSEN_TENANT = typeof location === "undefined" ? null : tenantOf(location.hash);
+
+let sessionTenant: string | null = null;
+
+/** Returns the tenant for which this page has been loaded, or null before the user has signed in. */
+export function pageTenant(): string | null {
+  return CHOSEN_TENANT ?? sessionTenant;
+}
+
+/** Binds the page to the tenant of its session. Returns false if it is bound to another one. */
+export function bindPageTo(tenant: string): boolean {
+  sessionTenant ??= tenant;
+  return sessionTenant === tenant;
+}

@@ -1,6 +1,6 @@
 /** URLs of the API. They are relative, so that the page works below a path prefix. */
 import { ApiError } from "./errors";
-import { CHOSEN_TENANT } from "./tenant";
+import { CHOSEN_TENANT, pageTenant } from "./tenant";
 
 const API = "v1";
 
@@ -18,9 +18,12 @@ export function requestUrl(path: string): string {
   return `${API}${path}`;
 }
 
-/** Returns the headers that name the chosen tenant. */
-export function tenantHeaders(): Record<string, string> {
-  return CHOSEN_TENANT === null ? {} : { "millrace-tenant": encodeURIComponent(CHOSEN_TENANT) };
+/**
+ * Returns the headers that name a tenant. All tabs share one cookie, so a sign-in elsewhere may have replaced this page's
+ * token. With the page's tenant in each request, the cluster then refuses it instead of acting for the other tenant.
+ */
+export function tenantHeaders(tenant = pageTenant()): Record<string, string> {
+  return tenant === null ? {} : { "millrace-tenant": encodeURIComponent(tenant) };
 }
 
 /** Returns the URL for a link or an EventSource, which cannot have headers. */

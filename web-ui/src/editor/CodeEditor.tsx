@@ -1,11 +1,13 @@
 /** An editor for one file. Only pages that load on demand may import it, because CodeMirror is large. */
-import { EditorState, type Extension, Prec, StateEffect } from "@codemirror/state";
+import { Compartment, EditorState, type Extension, Prec, StateEffect } from "@codemirror/state";
 import { EditorView, keymap } from "@codemirror/view";
 import { type ReactElement, useEffect, useEffectEvent, useLayoutEffect, useRef } from "react";
 import { mistakeMarks, showMistake } from "./mistake";
 import type { Place } from "./places";
 import { BASICS, keepLineBreaks, languageOf } from "./setup";
 import "./editor.css";
+
+const LINE_BREAKS = new Compartment();
 
 interface CodeEditorProps {
   label: string;
@@ -33,7 +35,7 @@ export function CodeEditor({ label, fileName, text, mistake = null, extension = 
     extensions: [
       extension,
       BASICS,
-      keepLineBreaks(text),
+      LINE_BREAKS.of(keepLineBreaks(text)),
       mistakeMarks,
       EditorState.readOnly.of(onChange === undefined),
       EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
@@ -65,6 +67,8 @@ export function CodeEditor({ label, fileName, text, mistake = null, extension = 
   useLayoutEffect(() => {
     const state = view.current?.state;
     if (state === undefined || state.sliceDoc() === text) return;
+    // The new text may have another kind of line break.
+    view.current?.dispatch({ effects: LINE_BREAKS.reconfigure(keepLineBreaks(text)) });
     view.current?.dispatch({ changes: { from: 0, to: state.doc.length, insert: text }, userEvent: FROM_PAGE });
   }, [text]);
 

@@ -19,7 +19,7 @@ export const mistakeMarks = StateField.define<DecorationSet>({
   provide: (field) => EditorView.decorations.from(field),
 });
 
-/** Also moves the caret to the mistake. */
+/** Also moves the caret to the mistake, unless the user is typing in another field. */
 export function showMistake(view: EditorView, place: Place | null): void {
   const { doc } = view.state;
   if (place === null || place.line < 1) {
@@ -34,5 +34,5 @@ export function showMistake(view: EditorView, place: Place | null): void {
   if (to > from) marks.push(WORD.range(line.from + from, line.from + to));
 
   view.dispatch({ effects: setMarks.of(Decoration.set(marks, true)), selection: { anchor: line.from + from }, scrollIntoView: true });
-  view.focus();
+  if (document.activeElement?.matches("input, textarea") !== true) view.focus();
 }

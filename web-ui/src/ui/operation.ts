@@ -44,5 +44,6 @@ export async function runOperation<T>(words: Words, run: (progress: (text: strin
 export function showWarnings(title: string, warnings: string[]): void {
   if (warnings.length === 0) return;
   const message = warnings.map((warning) => `${warning}.`).join(" ");
-  notifications.show({ color: "orange", title, message, autoClose: false, closeButtonProps: { "aria-label": "Close the message" } });
+  // With an id, a warning that is still shown does not appear a second time.
+  notifications.show({ id: `${title}: ${message}`, color: "orange", title, message, autoClose: false, closeButtonProps: { "aria-label": "Close the message" } });
 }

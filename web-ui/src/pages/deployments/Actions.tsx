@@ -1,7 +1,6 @@
 /** The buttons that change a named job, and their dialogs. */
 import { Button } from "@mantine/core";
 import type { ReactElement } from "react";
-import { deploy } from "../../api/deployments";
 import type { DeploymentName, DeploymentVersion } from "../../api/types";
 import { href } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
@@ -9,7 +8,7 @@ import { FormDialog } from "../../ui/FormDialog";
 import { type Change, ChangeDialog } from "./ChangeDialog";
 import { DeployDialog } from "./DeployDialog";
 import { announce, whyBusy } from "./parts";
-import { baseOf, type Deployed, isEditable, useCode } from "./queries";
+import { baseOf, type Deployed, deployOnto, isEditable, useCode } from "./queries";
 import { RollbackDialog, rollbackTargets } from "./versions/RollbackDialog";
 
 export type Action = Change | "Deploy" | "Roll back" | "Refresh secrets";
@@ -49,7 +48,8 @@ export function ActionDialog({ action, deployment, versions, onClose }: Deployed
   if (action !== "Refresh secrets") return <ChangeDialog deployment={deployment} change={action} onClose={onClose} />;
   if (base === undefined) return null;
 
-  const refresh = async () => announce(await deploy(deployment, { ...base, files: [], code: base.jarId, cleanup: deployment.cleanup, refreshesSecrets: true }));
+  const version = { ...base, files: [], code: base.jarId, cleanup: deployment.cleanup, refreshesSecrets: true };
+  const refresh = async () => announce(await deployOnto(deployment, base, version));
   return (
     <FormDialog title="Refresh secrets?" confirm="Restart the job" send={refresh} onClose={onClose}>
       <p>The job restarts with its state, and reads the current value of each secret.</p>

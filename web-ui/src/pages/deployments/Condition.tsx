@@ -1,13 +1,12 @@
 /** What a named job's page leads with: whether it is healthy, and otherwise what is wrong and what to do. */
 import type { ReactElement } from "react";
-import { deploy } from "../../api/deployments";
 import type { DeploymentInfo, DeploymentStatus, JobDetails } from "../../api/types";
 import { ActionButton } from "../../ui/ActionButton";
 import { FailureText } from "../../ui/FailureText";
 import { Remedies } from "../../ui/Remedies";
 import { type ActionProps, EditorLink } from "./Actions";
 import { announce, whyBusy } from "./parts";
-import { baseOf, useJobOf } from "./queries";
+import { baseOf, deployOnto, useJobOf } from "./queries";
 import { rollbackTargets } from "./versions/RollbackDialog";
 
 const CONDITIONS: Record<DeploymentStatus, [tone: string, title: string, text: string]> = {
@@ -68,7 +67,7 @@ function Failure({ deployment, versions, failure, onOpen }: ActionProps & { fail
   const { jobId, remedyCodes, cleanup } = deployment;
   const base = baseOf(versions);
   const setOptions = base && (async (options: Record<string, string>) => {
-    announce(await deploy(deployment, { ...base, files: [], code: base.jarId, cleanup, options: { ...base.options, ...options } }));
+    announce(await deployOnto(deployment, base, { ...base, files: [], code: base.jarId, cleanup, options: { ...base.options, ...options } }));
   });
 
   return (

@@ -11,7 +11,7 @@ import { FormDialog } from "../../ui/FormDialog";
 import { areReplacements, lostFiles, replacing } from "./chosenFiles";
 import { announce } from "./parts";
 import { PreviewResult } from "./PreviewResult";
-import { isFailing, useCode } from "./queries";
+import { deployOnto, isFailing, useCode } from "./queries";
 import { previewOn, type SampleEdits, useSuggestion } from "./sample";
 import { SampleFields } from "./SampleFields";
 import { applyEdits, NO_SETTINGS, type SettingsEdits } from "./settings";
@@ -84,7 +84,7 @@ export function DeployDialog({ deployment, base, onClose }: DeployDialogProps): 
 
   return (
     <FormDialog title={`New version of ${deployment.name}`} confirm="Deploy" size="lg" disabled={!isComplete} buttons={previewButton}
-      send={async () => announce(await deploy(deployment, version))} onClose={onClose}>
+      send={async () => announce(await deployOnto(deployment, base, version))} onClose={onClose}>
       <p>The new version keeps the job's state. A preview compares both versions' output, and changes nothing.</p>
       <FileInput size="xs" label="Code" description={CODE_HINT} multiple value={fields.files} onChange={(files) => edit({ files })}
         placeholder={base === undefined || base.jarDeleted ? "choose files" : `the code of version ${base.version}`} />

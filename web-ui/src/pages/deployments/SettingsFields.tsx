@@ -3,7 +3,7 @@ import { Checkbox, NumberInput, Textarea } from "@mantine/core";
 import type { ReactElement } from "react";
 import { joinArgs } from "../../format/args";
 import { VariableFields } from "../../ui/VariableFields";
-import { applyEdits, type Settings, type SettingsEdits, writeOptions } from "./settings";
+import { applyEdits, rebaseEdits, type Settings, type SettingsEdits, writeOptions } from "./settings";
 
 interface SettingsFieldsProps {
   base: Settings;
@@ -11,7 +11,8 @@ interface SettingsFieldsProps {
   onChange: (edits: SettingsEdits) => void;
 }
 
-export function SettingsFields({ base, edits, onChange }: SettingsFieldsProps): ReactElement {
+export function SettingsFields({ base, edits: draft, onChange }: SettingsFieldsProps): ReactElement {
+  const edits = rebaseEdits(base, draft);
   const edit = (changed: SettingsEdits) => onChange({ ...edits, ...changed });
   const isValid = applyEdits(base, edits) !== null;
 

@@ -1,10 +1,10 @@
 /** What the pages of one named job load. */
 import { useQuery } from "@tanstack/react-query";
 import { getJson } from "../../api/client";
-import { DEPLOYMENT_POLL_MS, deploymentPath } from "../../api/deployments";
+import { deploy, DEPLOYMENT_POLL_MS, deploymentPath, type NewVersion } from "../../api/deployments";
 import { usePath } from "../../api/queries";
 import { useMay } from "../../api/session";
-import type { DeploymentInfo, DeploymentName, DeploymentVersion, DeploymentVersions, JobDetails, VersionCode } from "../../api/types";
+import type { DeploymentChange, DeploymentInfo, DeploymentName, DeploymentVersion, DeploymentVersions, JobDetails, VersionCode } from "../../api/types";
 
 /** A named job with its history. */
 export interface Deployed {
@@ -27,6 +27,22 @@ export function useDeployed(name: DeploymentName): { data: Deployed | undefined;
 /** Returns the version that a new one starts from. */
 export function baseOf(versions: DeploymentVersion[]): DeploymentVersion | undefined {
   return versions.find(({ current }) => current) ?? versions[0];
+}
+
+/** Returns whether both are one version. After a removal, the numbers start again. */
+export function isSameVersion(a: VersionId | undefined, b: VersionId | undefined): boolean {
+  return a?.version === b?.version && a?.jarId === b?.jarId;
+}
+
+export type VersionId = Pick<DeploymentVersion, "version" | "jarId">;
+
+/** Deploys a version that was derived from `base`. Refuses if that would undo a version that the page has not shown yet. */
+export async function deployOnto(name: DeploymentName, base: DeploymentVersion | undefined, version: NewVersion): Promise<DeploymentChange> {
+  const latest = baseOf((await getJson<DeploymentVersions>(deploymentPath(name, "versions"))).versions);
+  if (!isSameVersion(latest, base)) {
+    throw new Error(`Nothing was deployed, because version ${latest?.version} has been deployed meanwhile. Check its changes, and try again.`);
+  }
+  return await deploy(name, version);
 }
 
 /** Loads nothing for a role that may not deploy, or for a deleted upload. */

@@ -35,3 +35,12 @@ test("an edit within an option of several lines keeps its line breaks", () => {
   expect(edited("b=c", "b=d")?.options.lines).toBe("a\nb=d");
   expect(edited('b=c"', "b=c")).toBeNull();
 });
+
+test("variables and options that the user has not touched follow a newer version", () => {
+  const seen = { env: { A: "1", B: "1", C: "1", D: "1" }, options: { a: "1", b: "1" } };
+  const newer = { ...BASE, env: { A: "1", B: "2", D: "1", E: "new" }, options: { a: "1", b: "2", c: "new" } };
+  const applied = applyEdits(newer, { seen, variables: [["A", "mine"], ["B", "1"], ["C", "1"]], options: "a=mine\nb=1" });
+
+  expect(applied?.env).toEqual({ A: "mine", B: "2", E: "new" });
+  expect(applied?.options).toEqual({ a: "mine", b: "2", c: "new" });
+});

@@ -18,10 +18,42 @@ export interface SettingsEdits {
   options?: string;
   parallelism?: number | string;
   dropsState?: boolean;
+  /** The variables and options that the user saw while editing those fields. A newer version may have others. */
+  seen?: Pick<Settings, "env" | "options">;
+}
+
+type Entry = [name: string, value: string];
+
+/** Takes the entries that the user has not touched from `now`, including those that were added or removed since. */
+function rebased(edited: Entry[], seen: Record<string, string>, now: Record<string, string>): Entry[] {
+  const [before, after] = [new Map(Object.entries(seen)), new Map(Object.entries(now))];
+  const kept = edited.flatMap(([name, value]): Entry[] => {
+    if (before.get(name) !== value) return [[name, value]];
+    const current = after.get(name);
+    return current === undefined ? [] : [[name, current]];
+  });
+  const added = [...after].filter(([name]) => !before.has(name) && !edited.some(([other]) => other === name));
+  return [...kept, ...added];
+}
+
+/** Returns the same edits as if they had been made to `base`. */
+export function rebaseEdits(base: Settings, edits: SettingsEdits): SettingsEdits {
+  const seen = edits.seen ?? base;
+  const result = { ...edits, seen: { env: base.env, options: base.options } };
+  if (edits.variables !== undefined) result.variables = rebased(edits.variables, seen.env, base.env);
+
+  // Rewriting the text while nothing has changed would move the user's caret.
+  if (edits.options === undefined || writeOptions(seen.options) === writeOptions(base.options)) return result;
+
+  const options = editedOptions(seen.options, edits.options);
+  if (options === null) result.seen.options = seen.options;
+  else result.options = writeOptions(Object.fromEntries(rebased(Object.entries(options), seen.options, base.options)));
+  return result;
 }
 
 /** Returns null while a field is invalid. */
-export function applyEdits(base: Settings, edits: SettingsEdits): (Settings & { dropsState: boolean }) | null {
+export function applyEdits(base: Settings, draft: SettingsEdits): (Settings & { dropsState: boolean }) | null {
+  const edits = rebaseEdits(base, draft);
   const options = edits.options === undefined ? base.options : editedOptions(base.options, edits.options);
   if (options === null) return null;
 

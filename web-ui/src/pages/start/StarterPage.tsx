@@ -112,6 +112,11 @@ function Starter({ topic, language, used }: { topic: Topic; language: Language; 
       draft={{ ...draft, set: (edits) => draft.set(edits && { ...edits, prefix, name }) }}
       whyNoPreview="A preview compares the code with a running version. Deploy it first." whyNoDeploy={nameError}
       codeOf={(edits) => ({ code: [uploadOf({ ...file, text: editedText(edits, file) })], cleanup: false })} send={send}>
+      {used.streams.includes(input) && (
+        <p className="banner tone-warn wrap-anywhere" role="status">
+          The stream {input} has been created since you began this draft. If another job uses it, rename both streams in the code.
+        </p>
+      )}
       {note !== undefined && <p className="banner tone-info wrap-anywhere">{note}</p>}
     </Workbench>
   );

@@ -7,11 +7,12 @@ import { useDraft } from "../../../api/drafts";
 import { usePath } from "../../../api/queries";
 import { useSession } from "../../../api/session";
 import { append, newIdempotencyKey, receiptOf } from "../../../api/streams";
+import { CHOSEN_TENANT } from "../../../api/tenant";
 import type { StreamList } from "../../../api/types";
 import { pathOf, publicUrl, tenantHeaders } from "../../../api/urls";
 import { Copyable } from "../../../ui/Copyable";
 import { Panel } from "../../../ui/parts";
-import { curlCommand, eventDraftName, headersOf, type StreamEvent } from "./event";
+import { curlCommand, eventDraftName, headersOf, isBrokenJson, type StreamEvent } from "./event";
 
 const EXAMPLE_BODY = '{"id": 1}';
 
@@ -34,9 +35,10 @@ export function SendBox({ stream }: { stream: string }): ReactElement {
     if (!sending.isPending) sending.reset();
   };
 
+  const isBroken = isBrokenJson(event.body);
   const needsToken = useSession().data?.authentication ?? false;
   const shown = { ...event, body: event.body || EXAMPLE_BODY };
-  const command = curlCommand(publicUrl(pathOf("streams", stream)), { ...tenantHeaders(), ...headersOf(shown) }, shown.body, needsToken);
+  const command = curlCommand(publicUrl(pathOf("streams", stream)), { ...tenantHeaders(CHOSEN_TENANT), ...headersOf(shown) }, shown.body, needsToken);
 
   return (
     <Panel title="Send an event">
@@ -51,8 +53,9 @@ export function SendBox({ stream }: { stream: string }): ReactElement {
             <TextInput key={name} label={`Header ${name}`} classNames={{ input: "mono" }} value={event.headers[name] ?? ""}
               onChange={({ currentTarget }) => edit({ headers: { ...event.headers, [name]: currentTarget.value } })} />
           ))}
+          {isBroken && <p className="banner tone-warn" role="status">This is not valid JSON. A job that reads JSON will fail on it.</p>}
           <div className="row">
-            <Button type="submit" loading={sending.isPending} disabled={event.body === ""}>Send</Button>
+            <Button type="submit" loading={sending.isPending} disabled={event.body === ""}>{isBroken ? "Send as text" : "Send"}</Button>
             <span className="dim small" role="status">{sending.data !== undefined && receiptOf(sending.data)}</span>
           </div>
         </form>

@@ -22,6 +22,12 @@ function isJson(text: string): boolean {
   }
 }
 
+/** Returns whether a text begins like a JSON object, although some of its lines are no JSON. */
+export function isBrokenJson(text: string): boolean {
+  const lines = text.split("\n").filter((line) => line.trim() !== "");
+  return text.trimStart().startsWith("{") && !isJson(text) && !lines.every(isJson);
+}
+
 /** JSON is sent as such, so that it stays one record even if it has several lines. */
 export function headersOf({ body, headers }: StreamEvent): Record<string, string> {
   const filled = Object.entries(headers).filter(([, value]) => value !== "");

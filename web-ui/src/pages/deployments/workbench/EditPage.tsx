@@ -1,16 +1,17 @@
 /** Edits the files of a named job's current version. Only changed files are sent, so an interpreter is not uploaded again. */
 import { type ReactElement, useState } from "react";
-import { deploy, deploymentPath } from "../../../api/deployments";
+import { deploymentPath } from "../../../api/deployments";
 import { useDraft } from "../../../api/drafts";
 import { useSession, whyNot } from "../../../api/session";
 import type { DeploymentInfo, DeploymentName, DeploymentVersion, VersionCode } from "../../../api/types";
 import { parseFailure } from "../../../format/failure";
 import { Link } from "../../../router";
+import { Copyable } from "../../../ui/Copyable";
 import { Notice, Shown } from "../../../ui/states";
 import { usePageTitle } from "../../../ui/usePageTitle";
 import { replacing } from "../chosenFiles";
 import { whyBusy } from "../parts";
-import { baseOf, type Deployed, isFailing, textFilesOf, useCode, useDeployed } from "../queries";
+import { baseOf, type Deployed, deployOnto, isFailing, isSameVersion, textFilesOf, useCode, useDeployed, type VersionId } from "../queries";
 import { useSuggestion } from "../sample";
 import { type Edits, uploadOf } from "./edits";
 import { Workbench } from "./Workbench";
@@ -49,32 +50,40 @@ interface EditingProps {
 }
 
 function Editing({ deployment, base, code }: EditingProps): ReactElement {
-  const draft = useDraft<Edits & { startedFrom: number }>(`edit${deploymentPath(deployment)}`);
+  const draft = useDraft<Edits & { startedFrom: VersionId }>(`edit${deploymentPath(deployment)}`);
   const suggestion = useSuggestion(deployment);
   const [first, ...others] = textFilesOf(code);
-  if (!code.editable || first === undefined) return <Unavailable deployment={deployment} why="It was built elsewhere. Deploy a new build instead." />;
+  if (!code.editable) return <Unavailable deployment={deployment} why="It was built elsewhere. Deploy a new build instead." />;
+  if (first === undefined) return <Unavailable deployment={deployment} why="Its files are too large, or are not text. Deploy new files instead." />;
 
-  const startedFrom = draft.value?.startedFrom ?? base.version;
+  const startedFrom = draft.value?.startedFrom ?? { version: base.version, jarId: base.jarId };
   const failure = isFailing(deployment) ? deployment.failure ?? null : null;
   const hasJob = deployment.jobId != null && !["paused", "stopped", "finished"].includes(deployment.status);
-  const codeOf = ({ files }: Edits) => {
-    // A draft may have a file that a newer version has dropped, and that the editor therefore does not show.
-    const shown = files.filter(({ path }) => code.files.some((file) => file.path === path));
-    return { ...replacing(base, code, shown.map(uploadOf)), cleanup: deployment.cleanup };
-  };
+
+  // A draft may have a file that a newer version has dropped, and that the editor therefore does not show.
+  const isInVersion = ({ path }: { path: string }) => code.files.some((file) => file.path === path);
+  const dropped = draft.value?.files.filter((file) => !isInVersion(file)) ?? [];
+  const codeOf = ({ files }: Edits) => ({ ...replacing(base, code, files.filter(isInVersion).map(uploadOf)), cleanup: deployment.cleanup });
 
   return (
     <Workbench heading={<><Heading deployment={deployment} /><span className="dim small">from version {base.version}</span></>}
       target={deployment} files={[first, ...others]} base={base} suggestion={suggestion} failure={failure}
       draft={{ ...draft, set: (edits) => draft.set(edits && { ...edits, startedFrom }) }}
       whyNoPreview={hasJob ? null : "No version is running to compare with."} whyNoDeploy={whyBusy(deployment)}
-      codeOf={codeOf} send={(version) => deploy(deployment, version)}>
+      codeOf={codeOf} send={(version) => deployOnto(deployment, base, version)}>
       {failure !== null && <p className="banner tone-bad wrap-anywhere" role="status"><strong>Version {base.version} is failing:</strong> {parseFailure(failure).cause}</p>}
-      {startedFrom !== base.version && (
+      {deployment.status === "paused" && <p className="banner tone-info" role="status">The job is paused. Deploying resumes it.</p>}
+      {!isSameVersion(startedFrom, base) && (
         <p className="banner tone-warn" role="status">
-          Your draft began from version {startedFrom}. Deploying it overwrites what version {base.version} has changed in the same files and fields.
+          Your draft began from an earlier version. Deploying it overwrites what version {base.version} has changed in the same files and fields.
         </p>
       )}
+      {dropped.map(({ path, text }) => (
+        <details key={path} className="banner tone-warn wrap-anywhere">
+          <summary>Version {base.version} has no file {path}, so your edits to it will not be deployed.</summary>
+          <Copyable what={`your draft of ${path}`} text={text} />
+        </details>
+      ))}
     </Workbench>
   );
 }

@@ -9,6 +9,7 @@ import { CodeEditor } from "../../../editor/CodeEditor";
 import { placeIn } from "../../../editor/places";
 import { href, navigate } from "../../../router";
 import { ActionButton } from "../../../ui/ActionButton";
+import { ConfirmDialog } from "../../../ui/ConfirmDialog";
 import { ErrorBanner } from "../../../ui/ErrorBanner";
 import { Panel } from "../../../ui/parts";
 import { FileChooser } from "../FileChooser";
@@ -135,34 +136,39 @@ function useSteps({ target, base, suggestion, draft, codeOf, send }: WorkbenchPr
     if (step === "Test") return { tested: await testVersion(target, version, sampleOf(suggestion, edits.sample)) };
     if (step === "Preview") return { previewed: await previewOn(target, version, suggestion, edits.sample) };
 
-    const deployed = await send(version);
+    const deleteDraft = draft.prepareDeletion();
+    // The deployment's page must not open with the failure that this version has repaired. After a refusal, this page has
+    // to show the version that caused it.
+    const deployed = await send(version).finally(refresh);
     announce(deployed);
-    // The deployment's page must not open with the failure that this version has repaired.
-    await refresh();
+
+    // A version that is still starting may yet fail, and then its author needs the draft.
+    if (deployed.status !== "changing") deleteDraft();
     return { deployed };
   };
 
   const steps = useMutation({ mutationFn: run, gcTime: 0 });
   const finish = ({ deployed }: Outcome) => {
-    if (deployed === undefined) return;
-    // A version that is still starting may yet fail, and then its author needs the draft.
-    if (deployed.status !== "changing") draft.set(null);
-    navigate(href(["deployment", target.name], { owner: target.owner }));
+    if (deployed !== undefined) navigate(href(["deployment", target.name], { owner: target.owner }));
   };
   return { ...steps, mutate: (variables: Parameters<typeof run>[0]) => steps.mutate(variables, { onSuccess: finish }) };
 }
 
 function DraftLine({ draft }: { draft: Draft<Edits> }): ReactElement {
+  const [isAsking, setAsking] = useState(false);
   return (
-    <p className="partline row dim small draftline">
+    <div className="partline row dim small draftline">
       <span>Ctrl+Enter tests. Esc and then Tab leaves the editor.</span>
       <span className="spread" />
       {draft.value !== null && (
         <>
-          {draft.isStored ? <span>Your draft is kept in this tab.</span> : <span className="refusal" role="alert">The browser cannot store this draft, so a reload loses it.</span>}
-          <button type="button" className="plainbutton" onClick={() => draft.set(null)}>Discard the draft</button>
+          {draft.isStored ? <span>Your draft is kept until you close this tab or sign out.</span> : <span className="refusal" role="alert">The browser cannot store this draft, so a reload loses it.</span>}
+          <button type="button" className="plainbutton" onClick={() => setAsking(true)}>Discard the draft</button>
         </>
       )}
-    </p>
+      <ConfirmDialog opened={isAsking} title="Discard the draft?" confirm="Discard" danger onConfirm={() => draft.set(null)} onClose={() => setAsking(false)}>
+        <p>Your edits to all files and settings will be lost.</p>
+      </ConfirmDialog>
+    </div>
   );
 }
