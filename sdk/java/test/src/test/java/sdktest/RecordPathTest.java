@@ -233,8 +233,7 @@ class RecordPathTest {
     @Test
     void aTimerMaySetAndDeleteTimersThatAreDue() {
         TestRun run = run(lines -> lines.keyBy(line -> line).process(new Chiming()), "a");
-        assertEquals(
-                "10 20 30 40 60 70 80 90 95 100 110 120", String.join(" ", run.rows("rows")));
+        assertEquals("10 20 30 40 60 70 80 90 95 100 110 120", String.join(" ", run.rows("rows")));
     }
 
     @Test
