@@ -172,7 +172,9 @@ async fn a_member_without_the_mount_of_the_checkpoint_directory_gives_up_the_lea
     restart(&mut cluster, unmounted)?;
     wait_for_status(&address, &format!("mount-{unmounted}/_cluster has no files of the other members")).await?;
 
-    mount(unmounted, "server")?;
+    // A mount covers the local directory, whose path the process has already resolved.
+    std::fs::rename(folder.path().join("local"), folder.path().join("covered"))?;
+    symlink(folder.path().join("server"), folder.path().join("local"))?;
     let has_recovered = async || {
         let (has_succeeded, status) = run_to_end(&["cluster", "status", "-m", &address])?;
         Ok((has_succeeded && !status.contains("FAILS")).then_some(()))

@@ -6,6 +6,7 @@
 
 pub mod files;
 pub mod memory;
+pub mod mounts;
 pub mod process;
 pub mod process_table;
 pub mod sockets;

@@ -7,7 +7,6 @@ pub(crate) mod group;
 pub(crate) mod lead;
 pub(crate) mod leading;
 pub(crate) mod ledger;
-pub(crate) mod mount_points;
 pub(crate) mod own_storage;
 pub(crate) mod recovery;
 mod token_rule;

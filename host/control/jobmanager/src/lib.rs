@@ -33,6 +33,7 @@ mod leadership;
 mod mandates;
 mod mirrors;
 mod monitoring;
+mod mount_points;
 mod named_jobs;
 mod options;
 mod planning;
@@ -74,7 +75,6 @@ pub use job::run_settings::{
 pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;
 pub use leadership::lead::Lead;
-pub use leadership::mount_points::{MOUNTS_FILE, MountPoints};
 pub use mandates::{Mandates, check_mandate, within_mandate};
 pub use millrace_job_core::{
     AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions,
@@ -93,6 +93,7 @@ pub use monitoring::data_warnings::data_warnings;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
 pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;
+pub use mount_points::{MOUNTS_FILE, MountPoints};
 pub use named_jobs::declarations::AcceptedChange;
 pub use named_jobs::deployments::DEFAULT_WAIT;
 pub use named_jobs::service::{NamedJobs, TenantNamedJobs};

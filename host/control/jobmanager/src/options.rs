@@ -15,9 +15,9 @@ use millrace_tls::PeerTls;
 use millrace_types::{CrashPoints, OptionValue, Quota, SandboxLimits, Setting, StateBackendKind, parse_quota};
 
 use crate::admin_token::AdminToken;
-use crate::leadership::mount_points::MountPoints;
 use crate::monitoring::flame_graphs::FlameOptions;
 use crate::monitoring::traces::TraceOptions;
+use crate::mount_points::MountPoints;
 use crate::resources::driver::{ResourceDriver, Supervisor};
 use crate::secret_keys::SecretKeys;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_job_core::CompletedCheckpoint;
+use millrace_connector_api::Saved;
+use millrace_job_core::{CompletedCheckpoint, OperatorState};
 use millrace_types::{JobId, MAX_PARALLELISM_LIMIT, TenantId};
 use postcard::de_flavors::{Flavor, Slice};
 use serde::{Deserialize, Serialize};
@@ -103,10 +104,16 @@ impl Description {
     }
 }
 
+/// Returns the state of a source; `None` for any other operator.
+pub(crate) fn saved_source(operator: &OperatorState) -> Option<Saved> {
+    let state = operator.source.as_ref()?;
+    let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec()));
+    Some(Saved { splits: splits.collect(), seen: state.seen.as_deref().map(Vec::from) })
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_job_core::OperatorState;
     use millrace_protocol::OperatorSnapshot;
     use millrace_types::{CheckpointId, SnapshotKind, Timestamp};
 

@@ -11,7 +11,7 @@ use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageAccess, StorageLocation,
 use millrace_types::ProtocolVersion;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::leadership::mount_points::MountPoints;
+use crate::mount_points::MountPoints;
 use crate::options::JobManagerOptions;
 use crate::probes::PROBE_INTERVAL;
 

@@ -10,12 +10,12 @@ use super::altering::{
 };
 use super::plan::{MirrorPlan, Snapshots, invalid};
 use super::stored::{self, Mirror};
+use crate::checkpoints::description::saved_source;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::mirrors::service::TenantMirrors;
 use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
 use crate::planning::uploads::BundleUpload;
-use crate::tables::sources::saved_source;
 use crate::tenancy::access::Principal;
 
 const BUNDLE_FILE_NAME: &str = "mirror.mrb";

@@ -12,11 +12,11 @@ use millrace_types::JobId;
 use super::altering::explained;
 use super::plan::{MirrorPlan, Snapshots};
 use super::stored::Mirror;
+use crate::checkpoints::description::saved_source;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::mirrors::service::TenantMirrors;
 use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
-use crate::tables::sources::saved_source;
 use crate::tenancy::access::Principal;
 
 /// How long the source and the target may each take to release a mirror.

@@ -6,10 +6,10 @@ use millrace_connector_api::Saved;
 use millrace_job_core::declared::Run;
 use millrace_types::{Warning, WarningCode};
 
+use crate::checkpoints::description::saved_source;
 use crate::job::declared_name::DeclaredName;
 use crate::job::views::last_state;
 use crate::named_jobs::service::TenantNamedJobs;
-use crate::tables::sources::saved_source;
 
 impl TenantNamedJobs {
     /// Returns a warning for each object that outlasts a run.

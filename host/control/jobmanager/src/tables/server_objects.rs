@@ -12,8 +12,9 @@ use millrace_table_core::{Catalog, Input, OwnedObject, TableVersion};
 use serde_json::{Map, Value};
 
 use super::service::TenantTables;
-use super::sources::{saved_source, unbounded_sources};
+use super::sources::unbounded_sources;
 use crate::checkpoints::checkpoint_files;
+use crate::checkpoints::description::saved_source;
 use crate::error::DispatcherError;
 
 /// How long a server may take to answer. The tenant's statements wait meanwhile.

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use millrace_connector_api::{ConnectorError, Replay, Saved, SourceConnector};
+use millrace_connector_api::{ConnectorError, Replay, SourceConnector};
 use millrace_graph::{NativeConnector, NodeKind, StreamGraph, StreamNode};
-use millrace_job_core::OperatorState;
 use millrace_sql_catalog::{ALLOW_HISTORY_LOSS, SourceSpec};
 use millrace_table_core::{Catalog, SourceEnds, TableCheckpoint, TableVersion};
 use millrace_types::Failure;
 
 use super::service::TenantTables;
 use crate::checkpoints::checkpoint_files;
+use crate::checkpoints::description::saved_source;
 use crate::error::DispatcherError;
 
 /// The connector that has no input to change. `VALUES` uses it too.
@@ -147,13 +147,6 @@ pub(super) fn needs_consent(loss: &str) -> String {
         "this change rebuilds the table, and would lose or distort its history: {loss}. Create a table with another \
          name, or accept the loss: run SET '{ALLOW_HISTORY_LOSS}' = 'true', and repeat the statement"
     )
-}
-
-/// Returns the state of a source; `None` for any other operator.
-pub(crate) fn saved_source(operator: &OperatorState) -> Option<Saved> {
-    let state = operator.source.as_ref()?;
-    let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec()));
-    Some(Saved { splits: splits.collect(), seen: state.seen.as_deref().map(Vec::from) })
 }
 
 pub(super) fn unbounded_sources(graph: &StreamGraph) -> Vec<(&StreamNode, Box<dyn SourceConnector>)> {

@@ -16,9 +16,6 @@ use millrace_storage::{StorageAccess, StorageLocation};
 /// The name of the record in the data directory.
 pub const MOUNTS_FILE: &str = "mounts.json";
 
-/// Linux's table of mounts. Other systems have none, and so nothing is remembered there.
-const MOUNT_TABLE: &str = "/proc/self/mountinfo";
-
 /// The mount point of each directory that has one apart from the data directory's.
 type Known = BTreeMap<PathBuf, PathBuf>;
 
@@ -46,8 +43,8 @@ impl MountPoints {
         if self.directories.is_empty() {
             return Ok(());
         }
-        let Ok(table) = std::fs::read(MOUNT_TABLE) else { return Ok(()) };
-        self.check_with(&mount_points(&String::from_utf8_lossy(&table)))
+        let Some(mounts) = millrace_os::mounts::mount_points() else { return Ok(()) };
+        self.check_with(&mounts)
     }
 
     fn check_with(&self, mounts: &[PathBuf]) -> Result<(), String> {
@@ -94,12 +91,6 @@ impl MountPoints {
     }
 }
 
-/// Returns the mount points in the text of [`MOUNT_TABLE`].
-fn mount_points(table: &str) -> Vec<PathBuf> {
-    let paths = table.lines().filter_map(|line| line.split(' ').nth(4));
-    paths.map(|path| path.replace("\\040", " ").replace("\\134", "\\").into()).collect()
-}
-
 /// Returns the innermost mount point above a path, which need not exist yet.
 fn mount_of(path: &Path, mounts: &[PathBuf]) -> PathBuf {
     let existing = path.ancestors().find_map(|folder| folder.canonicalize().ok()).unwrap_or_default();
@@ -136,9 +127,8 @@ mod tests {
         let savepoints = share.join("savepoints");
         std::fs::create_dir(&share).unwrap();
 
-        let unmounted = mount_points("1 0 8:1 / / rw - ext4 /dev/sda1 rw");
-        let line = format!("2 1 0:9 / {} rw - nfs4 server:/ rw", share.display().to_string().replace(' ', "\\040"));
-        let mounted = [unmounted.clone(), mount_points(&line)].concat();
+        let unmounted = [PathBuf::from("/")];
+        let mounted = [PathBuf::from("/"), share.clone()];
         let start = |storage: &StorageAccess| MountPoints::new(&root, vec![savepoints.clone()], storage.clone());
 
         // The mount may come after the first start.
