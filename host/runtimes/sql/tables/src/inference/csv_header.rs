@@ -129,7 +129,11 @@ fn text_begins_with_header(
         }
     }
 
-    if !other_firsts.contains(first) && !stands_out(first, rows) {
+    // pandas and R leave the name of their index empty.
+    let is_numbered = |row: &Record| row.first().is_some_and(|value| Class::of(value) == Class::Number);
+    let has_index = first.first().is_some_and(String::is_empty) && !rows.is_empty() && rows.iter().all(is_numbered);
+
+    if !has_index && !other_firsts.contains(first) && !stands_out(first, rows) {
         draft.warnings.push(format!(
             "the first line of \"{}\" is taken for a header, but could be a row; set 'csv.header' = 'false' if it is \
              one, and otherwise 'true'",
