@@ -56,7 +56,7 @@ pub(crate) async fn resumed_checkpoint_folder(
         return Ok(configured);
     }
 
-    tracing::warn!(%job, folder = %own, "a job keeps its former checkpoint directory until it is stopped and started again");
+    tracing::warn!(%job, folder = %own, "a job keeps its former checkpoint directory until it is paused and resumed");
     let mut former = options.former_checkpoint_dirs.lock().unwrap_or_else(PoisonError::into_inner);
     if !former.contains(&own.parent()) {
         former.push(own.parent());
@@ -149,8 +149,8 @@ pub(crate) async fn retained(
                 failure.message
             );
             Err(Failure::new(FailureKind::StateUnreadable, message).with_remedy(
-                "check that the checkpoint directory exists and is complete, then run the job again with -s and a \
-                 checkpoint's or savepoint's directory, or without it to start from scratch",
+                "check that the checkpoint directory is mounted and complete, then resume the deployment. Run any other job \
+                 again with -s and a checkpoint's or savepoint's directory, or without it to start from scratch",
             ))
         }
         Some((id, failure)) => {

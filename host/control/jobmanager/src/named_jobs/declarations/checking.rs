@@ -152,7 +152,14 @@ impl TenantNamedJobs {
             ))
         };
         let (folder, state) = self.dispatcher().read_state(from).await.map_err(|error| match error {
-            DispatcherError::Invalid(why) => refused(why, "another savepoint if there is one"),
+            DispatcherError::Invalid(why) => {
+                // A new generation discards the state, so the harmless remedies come first.
+                let why = format!(
+                    "{why}. If the state's directory is not mounted, mount it. If the cluster's options no longer name it, \
+                     add it to file.roots. Only if the state is lost"
+                );
+                refused(why, "another savepoint if there is one")
+            }
             other => other,
         })?;
         let mut sources = state.operators.values().filter(|operator| operator.source.is_some());
