@@ -230,5 +230,8 @@ test("a page deploys nothing after another tab has signed in for another tenant"
 
     await page.getByRole("alert").first().waitFor();
     assert.deepEqual((await cluster.as("stark").request("GET", "/deployments")).deployments, []);
+
+    await page.evaluate(() => dispatchEvent(new Event("focus")));
+    await page.getByTestId("account").getByText("stark").waitFor();
   });
 });

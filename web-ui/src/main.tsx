@@ -35,6 +35,14 @@ const client: QueryClient = new QueryClient({
 
 followSignOuts();
 
+// Another tab may have signed in as somebody else while the user was away. The sign-in form must keep what was typed.
+function checkSession(): void {
+  const isSignedIn = client.getQueryState(keys.session)?.status === "success";
+  if (isSignedIn && document.visibilityState === "visible") void client.invalidateQueries({ queryKey: keys.session });
+}
+addEventListener("focus", checkSession);
+document.addEventListener("visibilitychange", checkSession);
+
 void returnFromProvider().then((signInFailure) => {
   const root = document.getElementById("root");
   if (root === null) return;

@@ -62,8 +62,8 @@ export interface Draft<T> {
   isStored: boolean;
   /** Null deletes the draft. */
   set: (value: T | null) => void;
-  /** Returns a function that deletes the draft unless it has changed since this call. It works after the page is left. */
-  prepareDeletion: () => () => void;
+  /** Returns the stored draft. Like `set`, this also works after the page was left, or opened again. */
+  latest: () => T | null;
 }
 
 /** A component whose `name` can change needs it in its `key`. */
@@ -71,14 +71,7 @@ export function useDraft<T>(name: string): Draft<T> {
   const key = keyOf(useSession().data, name);
   const [state, setState] = useState(() => ({ value: read<T>(key), isStored: true }));
   const set = (value: T | null) => setState({ value, isStored: write(key, value) });
-
-  const prepareDeletion = () => {
-    const before = JSON.stringify(read(key));
-    return () => {
-      if (JSON.stringify(read(key)) === before) set(null);
-    };
-  };
-  return { ...state, set, prepareDeletion };
+  return { ...state, set, latest: () => read<T>(key) };
 }
 
 /** Returns a function that leaves a draft for another page. */

@@ -11,9 +11,9 @@ export const ROLES: readonly Role[] = ["viewer", "operator", "developer", "admin
 
 async function loadSession(): Promise<SessionInfo> {
   const session = await getJson<SessionInfo>("/session");
-  if (bindPageTo(session.tenant)) return session;
+  if (bindPageTo(session)) return session;
 
-  // Nothing that the page shows or has cached may carry over to another tenant.
+  // Nothing that the page shows or has cached may carry over to another tenant or role.
   location.reload();
   return await new Promise(() => {});
 }

@@ -11,15 +11,15 @@ export function tenantOf(hash: string): string | null {
 /** Null: the user's own tenant. */
 export const CHOSEN_TENANT = typeof location === "undefined" ? null : tenantOf(location.hash);
 
-let sessionTenant: string | null = null;
+let bound: { tenant: string; role: string } | null = null;
 
 /** Returns the tenant for which this page has been loaded, or null before the user has signed in. */
 export function pageTenant(): string | null {
-  return CHOSEN_TENANT ?? sessionTenant;
+  return CHOSEN_TENANT ?? bound?.tenant ?? null;
 }
 
-/** Binds the page to the tenant of its session. Returns false if it is bound to another one. */
-export function bindPageTo(tenant: string): boolean {
-  sessionTenant ??= tenant;
-  return sessionTenant === tenant;
+/** Binds the page to the tenant and role of its session. Returns false if it is bound to others. */
+export function bindPageTo({ tenant, role }: { tenant: string; role: string }): boolean {
+  bound ??= { tenant, role };
+  return bound.tenant === tenant && bound.role === role;
 }

@@ -36,12 +36,17 @@ export function isSameVersion(a: VersionId | undefined, b: VersionId | undefined
 
 export type VersionId = Pick<DeploymentVersion, "version" | "jarId">;
 
-/** Deploys a version that was derived from `base`. Refuses if that would undo a version that the page has not shown yet. */
-export async function deployOnto(name: DeploymentName, base: DeploymentVersion | undefined, version: NewVersion): Promise<DeploymentChange> {
+/** Throws if a change would undo a version that is newer than the one that the page shows. */
+export async function checkIsLatest(name: DeploymentName, shown: DeploymentVersion | undefined): Promise<void> {
   const latest = baseOf((await getJson<DeploymentVersions>(deploymentPath(name, "versions"))).versions);
-  if (!isSameVersion(latest, base)) {
-    throw new Error(`Nothing was deployed, because version ${latest?.version} has been deployed meanwhile. Check its changes, and try again.`);
+  if (!isSameVersion(latest, shown)) {
+    throw new Error(`Nothing was changed, because version ${latest?.version} has been deployed meanwhile. Check its changes, and try again.`);
   }
+}
+
+/** Deploys a version that was derived from `base`. */
+export async function deployOnto(name: DeploymentName, base: DeploymentVersion | undefined, version: NewVersion): Promise<DeploymentChange> {
+  await checkIsLatest(name, base);
   return await deploy(name, version);
 }
 

@@ -6,7 +6,7 @@ import type { DeploymentVersion } from "../../../api/types";
 import { href, navigate } from "../../../router";
 import { FormDialog } from "../../../ui/FormDialog";
 import { announce } from "../parts";
-import { baseOf, type Deployed } from "../queries";
+import { baseOf, checkIsLatest, type Deployed } from "../queries";
 import { Difference } from "./Difference";
 
 export function rollbackTargets(versions: DeploymentVersion[]): DeploymentVersion[] {
@@ -22,6 +22,7 @@ export function RollbackDialog({ deployment, versions, version, onClose }: Deplo
   const target = targets.find((candidate) => candidate.version === chosen);
 
   const send = async () => {
+    await checkIsLatest(deployment, current);
     announce(await rollBack(deployment, { version: chosen ?? null, allowNonRestoredState: dropsState }));
     navigate(href(["deployment", deployment.name], { owner: deployment.owner }));
   };

@@ -1,4 +1,5 @@
 /** An editor for a version's files, with sample input and the buttons that test, preview and deploy it. */
+import { notifications } from "@mantine/notifications";
 import { useMutation } from "@tanstack/react-query";
 import { type ReactElement, type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import { type NewVersion, testVersion } from "../../../api/deployments";
@@ -20,7 +21,7 @@ import { previewOn, sampleOf, type Suggestion } from "../sample";
 import { SampleFields } from "../SampleFields";
 import { applyEdits, type Settings } from "../settings";
 import { SettingsFields } from "../SettingsFields";
-import { editedText, type Edits, NO_EDITS, withText } from "./edits";
+import { editedText, type Edits, editsSince, NO_EDITS, withText } from "./edits";
 import { TestOutcome } from "./TestOutcome";
 import "../deployments.css";
 
@@ -136,18 +137,30 @@ function useSteps({ target, base, suggestion, draft, codeOf, send }: WorkbenchPr
     if (step === "Test") return { tested: await testVersion(target, version, sampleOf(suggestion, edits.sample)) };
     if (step === "Preview") return { previewed: await previewOn(target, version, suggestion, edits.sample) };
 
-    const deleteDraft = draft.prepareDeletion();
     // The deployment's page must not open with the failure that this version has repaired. After a refusal, this page has
     // to show the version that caused it.
     const deployed = await send(version).finally(refresh);
     announce(deployed);
 
     // A version that is still starting may yet fail, and then its author needs the draft.
-    if (deployed.status !== "changing") deleteDraft();
+    if (deployed.status !== "changing") draft.set(editsSince(edits, draft.latest() ?? edits));
     return { deployed };
   };
 
-  const steps = useMutation({ mutationFn: run, gcTime: 0 });
+  // A user who has left the page would otherwise never hear that the deployment has failed.
+  const isShown = useRef(false);
+  useEffect(() => {
+    isShown.current = true;
+    return () => {
+      isShown.current = false;
+    };
+  }, []);
+  const reportElsewhere = ({ message }: Error, { step }: { step: Step }) => {
+    if (isShown.current || step !== "Deploy") return;
+    notifications.show({ color: "danger", title: `Deploying ${target.name} has failed`, message, autoClose: false, closeButtonProps: { "aria-label": "Close the message" } });
+  };
+
+  const steps = useMutation({ mutationFn: run, onError: reportElsewhere, gcTime: 0 });
   const finish = ({ deployed }: Outcome) => {
     if (deployed !== undefined) navigate(href(["deployment", target.name], { owner: target.owner }));
   };

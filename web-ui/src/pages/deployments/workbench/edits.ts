@@ -23,3 +23,13 @@ export function withText(edits: Edits, original: TextFile, text: string): Edits 
 export function uploadOf({ path, text }: TextFile): File {
   return new File([text], path);
 }
+
+/** Returns what the user has edited since a deployment began, or null if that has left nothing. */
+export function editsSince(deployed: Edits, latest: Edits): Edits | null {
+  const isDeployed = (file: TextFile) => deployed.files.some(({ path, text }) => path === file.path && text === file.text);
+  const files = latest.files.filter((file) => !isDeployed(file));
+  const hasNewSettings = JSON.stringify(latest.settings) !== JSON.stringify(deployed.settings);
+  if (files.length === 0 && !hasNewSettings) return null;
+
+  return { files, settings: hasNewSettings ? latest.settings : {}, sample: latest.sample };
+}
