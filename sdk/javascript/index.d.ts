@@ -4,7 +4,7 @@ export type Duration = number | string;
 /** A result, or a promise of it. Promises are awaited one after the other, in the order of the records. */
 export type Awaitable<T> = T | PromiseLike<T>;
 
-/** A JSON value. Without `values = "exact"` in `millrace.toml`, `JSON.stringify` converts the results of functions to these. */
+/** A JSON value. If a project has a `millrace.toml` without `values = "exact"`, its functions' results are converted to these. */
 export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
 
 /** Settings of an operator. */

@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import { alphabetOf } from "./alphabets.mjs";
 import { FIELDS, datesOf } from "./dates.mjs";
+import { listsOf } from "./lists.mjs";
 import { currenciesOf, numbersOf } from "./numbers.mjs";
 import { ALIASES, groupZones } from "./zones.mjs";
 
@@ -15,7 +16,7 @@ const USUAL = ["en-US", "en-GB", "en-CA", "de-DE", "fr-FR", "es-ES", "it-IT", "p
 
 const [cache, ...extra] = process.argv.slice(2);
 const version = createHash("sha256").update(JSON.stringify(process.versions));
-for (const name of ["locales", "alphabets", "dates", "numbers", "zones"])
+for (const name of ["locales", "alphabets", "dates", "lists", "numbers", "zones"])
   version.update(readFileSync(new URL(`${name}.mjs`, import.meta.url)));
 const folder = join(cache, `locales-${version.digest("hex").slice(0, 16)}`);
 
@@ -49,6 +50,7 @@ const partsOf = (/** @type {string} */ name) => ({
   numbers: JSON.stringify(numbersOf(name)),
   currencies: JSON.stringify(currenciesOf(name)),
   alphabets: JSON.stringify(alphabetOf(name)),
+  lists: JSON.stringify(listsOf(name)),
 });
 
 /** The locales by their tags in lower case. A language alone stands for its main region. @type {Record<string, string>} */

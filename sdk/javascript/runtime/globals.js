@@ -12,6 +12,7 @@ import { TextDecoder, TextEncoder } from "./encoding.js";
 import { CustomEvent, Event, EventTarget } from "./event-target.js";
 import { fetch } from "./fetch.js";
 import { Headers } from "./headers.js";
+import { ListFormat } from "./list-format.js";
 import { callable, isLenient } from "./locales.js";
 import { clearImmediate, clearTimeout, clockMs, setImmediate, setInterval, setTimeout } from "./loop.js";
 import { NumberFormat, numberMethods } from "./number-format.js";
@@ -47,7 +48,7 @@ function localize(prototype, methods) {
 }
 
 /** Without these, packages would fall back to English without a word. */
-const lacking = ["DisplayNames", "ListFormat", "Locale", "PluralRules", "RelativeTimeFormat", "Segmenter"].map((name) => [
+const lacking = ["DisplayNames", "Locale", "PluralRules", "RelativeTimeFormat", "Segmenter"].map((name) => [
   name,
   function () {
     throw new TypeError(`the component has no Intl.${name}: use a package that brings its own data`);
@@ -56,6 +57,7 @@ const lacking = ["DisplayNames", "ListFormat", "Locale", "PluralRules", "Relativ
 const Intl = {
   Collator: callable(Collator),
   DateTimeFormat: callable(DateTimeFormat),
+  ListFormat,
   NumberFormat: callable(NumberFormat),
   ...Object.fromEntries(lacking),
 };
