@@ -25,6 +25,8 @@ let api;
 before(async () => {
   api = createServer((request, response) => {
     response.statusCode = request.url === "/customers/ada" ? 200 : 404;
+    // Otherwise Node.js closes the idle connection after five seconds, perhaps just as the next starter uses it.
+    response.setHeader("connection", "close");
     response.end(JSON.stringify(ANSWERS.api));
   });
   await new Promise((done) => api.listen(0, "127.0.0.1", done));

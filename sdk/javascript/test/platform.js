@@ -72,7 +72,7 @@ export const USES = {
   recursion: ({ pick }) => depthOf(pick([1_000, Infinity])),
   listFormat(random) {
     const options = optionsOf(random, { type: ["conjunction", "disjunction", "unit"], style: ["long", "short", "narrow"] });
-    const format = new Intl.ListFormat(random.pick(LOCALES.filter((locale) => !locale.startsWith("he"))), options);
+    const format = new Intl.ListFormat(random.pick(LOCALES.filter((locale) => locale !== "he-IL")), options);
     const words = ["tea", "Iris", "hielo", "hijo", "otro", "hoja", "8", "11", "110"];
     const items = Array.from({ length: random.below(6) }, () => random.pick(words));
     return [format.format(items), format.formatToParts(items), new Intl.ListFormat("es", options).format(items)];
