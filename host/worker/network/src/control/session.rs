@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::Stream;
+use futures::{FutureExt, Stream, StreamExt};
 use millrace_protocol::ToJobManager;
 use millrace_types::{ProtocolVersion, TaskManagerId, VersionRange};
 use tokio::sync::{mpsc, oneshot};
@@ -28,23 +28,30 @@ pub(crate) fn open(shared: Arc<Shared>, mut incoming: Streaming<FromTaskManager>
         return Err(Status::resource_exhausted("too many TaskManagers are connected"));
     };
     let (sender, receiver) = mpsc::channel(OUTGOING_MAX);
+    let (welcome, welcomed) = oneshot::channel();
     let (cut, cut_off) = oneshot::channel::<()>();
     tokio::spawn(async move {
         let last = match hello(&shared, &mut incoming).await {
             Ok((id, versions)) => {
                 let link = TaskManagerLink::new(sender.clone(), versions);
-                let last = run(&shared, &id, incoming, &link).await;
+                let last = run(&shared, &id, incoming, &link, welcome).await;
                 link.abandon();
                 last
             }
-            Err(reason) => FromJobManager::Refused { reason },
+            Err(reason) => {
+                drop(welcome);
+                FromJobManager::Refused { reason }
+            }
         };
         // Other holders of the link keep the queue open, so this last message has to end the stream.
         let last = sender.send(last);
         let _ = tokio::time::timeout(HANDSHAKE_TIMEOUT, last).await.inspect_err(|_| drop(cut));
         drop(admission);
     });
-    Ok(Box::pin(until_refused(receiver, cut_off)))
+
+    // `Welcome` bypasses the queue, which the leader may fill as soon as it has accepted the TaskManager.
+    let welcome_if_accepted = welcomed.map(|welcome| futures::stream::iter(welcome.ok().map(Ok))).flatten_stream();
+    Ok(Box::pin(welcome_if_accepted.chain(until_refused(receiver, cut_off))))
 }
 
 /// Streams the messages up to and including the refusal (`Refused` or `NotLeader`). Also ends if the queue is empty and
@@ -74,6 +81,7 @@ async fn run(
     id: &TaskManagerId,
     mut incoming: Streaming<FromTaskManager>,
     link: &TaskManagerLink,
+    welcome: oneshot::Sender<FromJobManager>,
 ) -> FromJobManager {
     let leader = match shared.handler.leader() {
         Ok(leader) => leader,
@@ -87,12 +95,14 @@ async fn run(
         shared.refuse("other-version");
         return FromJobManager::Refused { reason };
     }
-    // `Welcome` is queued first, before other holders of the link can send.
-    link.try_push(FromJobManager::Welcome { epoch: leader.epoch(), version });
     if let Err(reason) = leader.connected(id, link.clone()) {
         shared.refuse("not-wanted");
         return FromJobManager::Refused { reason };
     }
+
+    // A TaskManager that is welcomed twice in one epoch stops its tasks. So a leader that was stalled, and still holds
+    // the first connection, must refuse the second one without a welcome.
+    let _ = welcome.send(FromJobManager::Welcome { epoch: leader.epoch(), version });
 
     let mut last_heartbeat = Instant::now();
     let reason = serve(shared, leader.as_ref(), id, version, &mut incoming, link, &mut last_heartbeat).await;
