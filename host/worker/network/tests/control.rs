@@ -276,7 +276,7 @@ async fn a_second_connection_of_an_id_and_a_foreign_name_are_refused() {
     let mut first = first.unwrap();
     fixture.link().await;
     let (second, _second_outbound) = fixture.connect("a").await;
-    let error = second.err().expect("a welcome would make a TaskManager stop its tasks");
+    let error = second.expect_err("a welcome would make a TaskManager stop its tasks");
     assert!(matches!(&error, ControlError::Refused { reason } if reason.contains("already")), "{error}");
     assert_eq!(fixture.refused("not-wanted"), 1);
 
