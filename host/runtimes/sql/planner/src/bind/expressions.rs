@@ -275,17 +275,20 @@ impl Binder<'_> {
         let mut converted = Vec::new();
         for (index, (value, ty)) in arguments.into_iter().zip(&function.arguments).enumerate() {
             let argument = format!("argument {} of {name}", index + 1);
-            // Once the call is bound, this conversion cannot be told from a CAST that the user has written.
-            if loses_fraction(&value.ty, ty) {
-                self.catalog.warnings.borrow_mut().insert(format!(
-                    "{argument} loses digits, because its type {ty} has fewer decimal places than the value's type {}: \
-                     declare it with that type, or CAST the value",
-                    value.ty
-                ));
-            }
+            self.warn_of_lost_digits(&argument, &value.ty, ty);
             converted.push(assign(at, value, ty, &argument)?);
         }
         Ok(placeholder(USER_CALL, number, converted, function.result.clone()))
+    }
+
+    /// Warns if an assignment can drop decimal places. Once it is bound, it cannot be told from a CAST that the user has written.
+    pub(super) fn warn_of_lost_digits(&self, target: &str, from: &Type, to: &Type) {
+        if loses_fraction(from, to) {
+            self.catalog.warnings.borrow_mut().insert(format!(
+                "{target} loses digits, because its type {to} has fewer decimal places than the value's type {from}: \
+                 declare it with that type, or CAST the value"
+            ));
+        }
     }
 
     /// Binds a subquery in an expression. `operands` are the values on the left of `IN`.

@@ -83,3 +83,18 @@ fn an_argument_that_loses_digits_gives_a_warning_unless_it_is_cast() {
         assert_eq!(warnings.concat().contains("argument 1 of f loses digits"), warns, "{argument}: {warnings:?}");
     }
 }
+
+#[test]
+fn inserting_milliseconds_into_a_column_of_seconds_gives_a_warning_unless_they_are_cast() {
+    for (column, value, warns) in [
+        ("TIMESTAMP(0)", "ts", true),
+        ("TIMESTAMP(0)", "CAST(ts AS TIMESTAMP(0))", false),
+        ("TIMESTAMP(3)", "ts", false),
+        ("DECIMAL(10, 2)", "id * 1.125", false),
+    ] {
+        let target = format!("CREATE TABLE o (v {column}) WITH ('connector' = 'stream', 'stream' = 'o');");
+        let text = format!("{TABLES}{target} INSERT INTO o SELECT {value} FROM s");
+        let warnings = plan(&[File { name: String::new(), text }], &Options::default()).unwrap().warnings;
+        assert_eq!(warnings.concat().contains("the column 'v' loses digits"), warns, "{value}: {warnings:?}");
+    }
+}
