@@ -115,6 +115,12 @@ impl<'a> Rows<'a> {
 
 impl Exploder {
     fn push(&mut self, change: Change<'_>) -> Result<()> {
+        if let Change { before: None, after: Some([kept @ .., array]) } = change
+            && self.unnests_plain_array()
+        {
+            return self.insert_elements(kept, list(array));
+        }
+
         let mut before = Rows::of(&self.explode, change.before)?;
         let mut after = Rows::of(&self.explode, change.after)?;
         loop {
@@ -125,6 +131,28 @@ impl Exploder {
             }
             self.output.push(self.rows.change(has_before, has_after))?;
         }
+    }
+
+    /// Returns whether each element of an array gives exactly one row, in which it is one column.
+    fn unnests_plain_array(&self) -> bool {
+        let Explode::Unnest(Type::Array(element)) = &self.explode else { return false };
+        self.outer.is_none() && !matches!(**element, Type::Row(_))
+    }
+
+    /// The usual case writes its rows straight into the columns, since allocating each row took longer than all else.
+    fn insert_elements(&mut self, kept: &[Value], elements: &[Value]) -> Result<()> {
+        for (element, position) in elements.iter().zip(1..) {
+            self.output.push_with([None, Some(element)], |element, out| {
+                let is_repeated = position > 1 && out.repeat(1, kept.len());
+                if !is_repeated {
+                    out.values(kept);
+                }
+                out.value(element);
+                out.value(&Value::Int(position));
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 }
 
