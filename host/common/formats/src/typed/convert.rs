@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::chunk::Chunk;
-use super::column::{Cell, Column};
+use super::column::{Cell, Column, Layout};
 use super::scalar::{misfit, parse_text};
 use super::schema::{Field, Kind, RowType, Type};
 use super::validate::IS_NULL;
@@ -300,6 +300,16 @@ impl Column {
         let (mut converted, mut text) = (Self::new(&to.kind), Vec::new());
         // A column of nulls fits any type: writers make one up for it.
         let rule = if (0..self.len).all(|row| self.is_null(row)) { Rule::Same } else { rule(&from.kind, &to.kind)? };
+
+        // Most Parquet files have microseconds, and event time has milliseconds.
+        let cuts_microseconds = rule == Rule::Instant
+            && digits == Digits::Drop
+            && self.layout == Layout::Instant64(6)
+            && matches!(to.kind, Kind::Timestamp(3) | Kind::TimestampLtz(3));
+        if cuts_microseconds && (to.is_nullable || self.validity.is_empty()) {
+            return Ok(self.microseconds_as_milliseconds());
+        }
+
         for row in 0..self.len {
             match self.get(row) {
                 cell @ (Cell::Null | Cell::Nested(..)) => converted.push_from(cell, &from.kind, to, digits)?,
@@ -307,6 +317,17 @@ impl Column {
             }
         }
         Ok(converted)
+    }
+
+    fn microseconds_as_milliseconds(&self) -> Self {
+        let cut = |bytes: &[u8; 8]| i64::from_le_bytes(*bytes).div_euclid(1_000).to_le_bytes();
+        let values: Vec<[u8; 8]> = self.values.as_chunks().0.iter().map(cut).collect();
+        Self {
+            len: self.len,
+            validity: self.validity.clone(),
+            values: values.into_flattened(),
+            ..Self::with_children(Layout::Instant64(3), Vec::new())
+        }
     }
 }
 

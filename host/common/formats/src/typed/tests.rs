@@ -110,3 +110,23 @@ fn a_conversion_counts_the_times_that_lose_milliseconds() {
     let converted = stored.convert(&schema("a TIME(0), b TIME(3), c TIMESTAMP(1)"), Digits::Drop, &|_| None).unwrap();
     assert_eq!(converted.rounded_values(), [("a".to_owned(), 1), ("c".to_owned(), 1)]);
 }
+
+#[test]
+fn microseconds_are_cut_towards_the_past_and_nulls_stay() {
+    let chunk = |ty: &str, values: [Value; 3]| {
+        let mut chunk = Chunk::new(Arc::new(format!("t {ty}").parse().unwrap()));
+        values.iter().for_each(|value| chunk.push_json(json!({ "t": value }).to_string().as_bytes()).unwrap());
+        chunk
+    };
+    let stored = || {
+        chunk("TIMESTAMP(6)", [json!("1969-12-31 23:59:59.999999"), Value::Null, json!("2026-01-31 08:00:00.750999")])
+    };
+    let cut = chunk("TIMESTAMP(3)", [json!("1969-12-31 23:59:59.999"), Value::Null, json!("2026-01-31 08:00:00.750")]);
+
+    let converted = stored().convert(&cut.schema, Digits::Drop, &|_| None).unwrap();
+    assert_eq!(json_of(&converted), json_of(&cut));
+
+    assert!(stored().convert(&cut.schema, Digits::Refuse, &|_| None).is_err());
+    let required = Arc::new("t TIMESTAMP(3) NOT NULL".parse().unwrap());
+    assert!(stored().convert(&required, Digits::Drop, &|_| None).is_err());
+}

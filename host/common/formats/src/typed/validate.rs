@@ -45,6 +45,11 @@ impl Column {
                 let range = kind.integer_range();
                 all(&|cell| matches!((cell, &range), (Cell::Integer(number), Some(range)) if range.contains(&number)))
             }
+            Kind::Decimal { precision: precision @ ..=18, .. } => {
+                let end = 10_u64.pow((*precision).into());
+                let mut slots = self.values.as_chunks().0.iter().enumerate();
+                slots.all(|(row, bytes)| i64::from_le_bytes(*bytes).unsigned_abs() < end || self.is_null(row))
+            }
             Kind::Decimal { precision, .. } => {
                 let end = 10_u128.pow((*precision).into());
                 all(&|cell| matches!(cell, Cell::Decimal(digits) if digits.unsigned_abs() < end))
