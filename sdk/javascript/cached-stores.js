@@ -48,6 +48,7 @@ const SURROGATE = /[\ud800-\udfff]/;
 
 const { stringify } = JSON;
 const { isSafeInteger } = Number;
+const { keys: namesOf } = Object;
 
 /** @param {number} [size] @returns {Large} */
 const newLarge = (size) => ({ size, entries: undefined, spentBytes: 0, triedBytes: SMALL_BYTES_MAX });
@@ -88,7 +89,7 @@ export class Collections {
   }
 }
 
-/** @template Whole */
+/** @template {{ length: number }} Whole */
 class CachedStore {
   /** The number of loads in the current call. */
   misses = 0;
@@ -125,7 +126,7 @@ class CachedStore {
   /** @param {Key} key */
   count(key) {
     const whole = this.wholes.get(key) ?? this.find(key);
-    if (whole) return this.kind.sizeOf(whole);
+    if (whole) return whole.length;
 
     const large = this.largeOf(key);
     if (large.size === undefined) {
@@ -138,7 +139,7 @@ class CachedStore {
   /** @param {Key} key */
   isEmpty(key) {
     const whole = this.wholes.get(key) ?? this.find(key);
-    if (whole) return this.kind.sizeOf(whole) === 0;
+    if (whole) return whole.length === 0;
 
     const large = this.largeOf(key);
     if (large.size !== undefined) return large.size === 0;
@@ -151,13 +152,13 @@ class CachedStore {
   /** @param {Key} key */
   clear(key) {
     const whole = this.wholes.get(key);
-    if (whole && this.kind.sizeOf(whole) === 0) return;
+    if (whole && whole.length === 0) return;
 
     this.cleared.add(key);
     this.changes.delete(key);
     this.larges.delete(key);
     this.wereLarge.delete(key);
-    this.wholes.set(key, this.kind.wholeOf([], undefined));
+    this.wholes.set(key, this.kind.newWhole());
     if (!whole) this.grow(KEY_BYTES + (key?.length ?? 0));
   }
 
@@ -168,7 +169,7 @@ class CachedStore {
       this.cleared.clear();
     }
     if (this.changes.size > 0) {
-      this.send(this.kind.write, this.kind.rowsOf(this.changes));
+      this.send(this.kind.write, [...this.changes]);
       this.changes.clear();
     }
   }
@@ -178,7 +179,7 @@ class CachedStore {
     /** @type {[Key, number][]} */
     const sizes = [];
     const note = (/** @type {Key} */ key, size = 0) => size >= KEPT_SIZE_MIN && sizes.push([key, size]);
-    this.wholes.forEach((whole, key) => note(key, this.kind.sizeOf(whole)));
+    this.wholes.forEach((whole, key) => note(key, whole.length));
     this.larges.forEach((large, key) => note(key, large.size));
     sizes.sort((one, other) => other[1] - one[1]);
 
@@ -243,7 +244,9 @@ class CachedStore {
     if (key === null || !call || this.misses < BATCH_MISSES_MIN) return [];
     if (this.misses * EVENTS_PER_MISS_MAX < call.countEvents()) return [];
 
-    return call.listKeys().filter((other) => !wholes.has(other) && !larges.has(other) && !wereLarge.has(other) && other !== key);
+    const unknown = call.listKeys().filter((other) => !wholes.has(other) && other !== key);
+    if (larges.size === 0 && wereLarge.size === 0) return unknown;
+    return unknown.filter((other) => !larges.has(other) && !wereLarge.has(other));
   }
 
   /** @param {Key[]} keys @param {number} bytesMax */
@@ -258,8 +261,9 @@ class CachedStore {
       const key = keys[at];
       const collection = loaded[at];
       if (collection) {
-        items += collection.length;
-        wholes.set(key, kind.wholeOf(collection, changes.get(key)));
+        const whole = kind.wholeOf(collection, changes, key);
+        items += whole.length;
+        wholes.set(key, whole);
       } else if (!larges.has(key)) {
         larges.set(key, newLarge());
       }
@@ -275,38 +279,34 @@ class CachedStore {
  * @template Whole
  * @typedef {object} Kind
  * @property {string} load The request that reads them.
- * @property {string} write The request that takes the result of `rowsOf`.
- * @property {(loaded: any[], unwritten: any) => Whole} wholeOf
- * @property {(whole: Whole) => number} sizeOf
+ * @property {string} write The request that takes their changes.
+ * @property {() => Whole} newWhole
+ * @property {(loaded: any, changes: Map<Key, any>, key: Key) => Whole} wholeOf
  * @property {(whole: Whole) => string} textOf
- * @property {(changes: Map<Key, any>) => unknown[]} rowsOf
  */
 
-/** @type {Kind<Map<string, string>>} */
+/**
+ * The texts of a map's entries by their names, and their number. It is a plain object, because the parser builds that several
+ * times as fast as the interpreter builds a `Map`. Names are JSON, so none equals `length` or an inherited property.
+ * @typedef {{ [name: string]: any, length: number }} WholeMap
+ */
+
+/** @type {Kind<WholeMap>} */
 const MAPS = {
   load: "loadMaps",
   write: "putEntries",
-  wholeOf: (loaded) => (loaded.length > 0 ? new Map(loaded) : new Map()),
-  sizeOf: (whole) => whole.size,
+  newWhole: () => ({ length: 0 }),
+  wholeOf(loaded) {
+    loaded.length = namesOf(loaded).length;
+    return loaded;
+  },
   textOf(whole) {
-    const names = [...whole.keys()];
+    const names = namesOf(whole);
+    names.splice(names.indexOf("length"), 1);
     names.sort(SURROGATE.test(names.join("")) ? byCodePoints : undefined);
 
-    for (let at = 0; at < names.length; at++) names[at] = `[${names[at]},${whole.get(names[at])}]`;
+    for (let at = 0; at < names.length; at++) names[at] = `[${names[at]},${whole[names[at]]}]`;
     return `[${names.join(",")}]`;
-  },
-  rowsOf(changes) {
-    /** @type {unknown[]} */
-    const rows = [];
-    /** @type {Key} */
-    let current;
-    const add = (/** @type {string | null} */ text, /** @type {string} */ name) => rows.push([current, name, text]);
-
-    changes.forEach((texts, key) => {
-      current = key;
-      texts.forEach(add);
-    });
-    return rows;
   },
 };
 
@@ -314,15 +314,14 @@ const MAPS = {
 const LISTS = {
   load: "loadLists",
   write: "addElements",
-  wholeOf: (loaded, unwritten) => (unwritten ? loaded.concat(unwritten) : loaded),
-  sizeOf: (whole) => whole.length,
+  newWhole: () => [],
+  wholeOf: (loaded, changes, key) => (changes.has(key) ? loaded.concat(changes.get(key)) : loaded),
   textOf: (whole) => `[${whole.join(",")}]`,
-  rowsOf: (changes) => [...changes],
 };
 
 /**
  * Like a `Store` of maps. Its names are canonical, so that they equal those from the host.
- * @extends {CachedStore<Map<string, string>>}
+ * @extends {CachedStore<WholeMap>}
  */
 export class CachedMapStore extends CachedStore {
   /** The canonical texts of unusual keys. @type {Map<string, string>} */
@@ -349,10 +348,10 @@ export class CachedMapStore extends CachedStore {
     return name;
   }
 
-  /** @param {Key} key @param {string} name */
+  /** @param {Key} key @param {string} name @returns {string | undefined} */
   get(key, name) {
     const whole = this.wholes.get(key) ?? this.find(key);
-    return whole ? whole.get(name) : (this.entryOf(key, name) ?? undefined);
+    return whole ? whole[name] : (this.entryOf(key, name) ?? undefined);
   }
 
   /** @param {Key} key @param {string} name @param {string} text */
@@ -360,19 +359,29 @@ export class CachedMapStore extends CachedStore {
     const whole = this.wholes.get(key) ?? this.find(key);
     if (!whole) return this.changeLarge(key, name, text);
 
-    const earlier = whole.get(name);
-    whole.set(name, text);
-    (this.changes.get(key) ?? this.changesOf(key)).set(name, text);
+    const earlier = whole[name];
+    whole[name] = text;
+    const changes = this.changes.get(key);
+    if (changes) changes[name] = text;
+    else this.changes.set(key, { [name]: text });
 
-    if (earlier === undefined) this.grow(ITEM_BYTES + name.length + text.length);
-    else if (text.length !== earlier.length) this.grow(text.length - earlier.length);
+    if (earlier === undefined) {
+      whole.length++;
+      this.grow(ITEM_BYTES + name.length + text.length);
+    } else if (text.length !== earlier.length) {
+      this.grow(text.length - earlier.length);
+    }
   }
 
   /** @param {Key} key @param {string} name */
   remove(key, name) {
     const whole = this.wholes.get(key) ?? this.find(key);
-    if (!whole) this.changeLarge(key, name, null);
-    else if (whole.delete(name)) this.changesOf(key).set(name, null);
+    if (!whole) return this.changeLarge(key, name, null);
+    if (whole[name] === undefined) return;
+
+    delete whole[name];
+    whole.length--;
+    this.changesOf(key)[name] = null;
   }
 
   forget() {
@@ -380,10 +389,10 @@ export class CachedMapStore extends CachedStore {
     this.names.clear();
   }
 
-  /** @param {Key} key @returns {Map<string, string | null>} */
+  /** @param {Key} key @returns {Record<string, string | null>} */
   changesOf(key) {
     let changes = this.changes.get(key);
-    if (!changes) this.changes.set(key, (changes = new Map()));
+    if (!changes) this.changes.set(key, (changes = {}));
     return changes;
   }
 
@@ -416,7 +425,7 @@ export class CachedMapStore extends CachedStore {
     if (earlier === undefined) addedBytes += ITEM_BYTES + name.length;
 
     large.entries.set(name, text);
-    this.changesOf(key).set(name, text);
+    this.changesOf(key)[name] = text;
     this.grow(addedBytes);
   }
 }

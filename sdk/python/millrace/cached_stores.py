@@ -90,6 +90,8 @@ class _Large:
 
 class _CachedStore(ABC, Generic[Host, Whole]):
     _load_operation: str
+    _write_operation: str
+    _new_whole: type[Whole]
 
     def __init__(self, host: Host, cache: Collections) -> None:
         self.values = host.values
@@ -106,13 +108,7 @@ class _CachedStore(ABC, Generic[Host, Whole]):
         """The keys whose stored items have to be removed before ``_changes`` are written."""
 
     @abstractmethod
-    def _whole_of(self, key: Key, loaded: list[Any]) -> Whole: ...
-
-    @abstractmethod
     def _text_of(self, whole: Whole) -> str: ...
-
-    @abstractmethod
-    def _write_changes(self) -> None: ...
 
     def read(self, key: Key) -> str:
         large = None if key in self._whole else self._find(key)
@@ -154,7 +150,7 @@ class _CachedStore(ABC, Generic[Host, Whole]):
         self._changes.pop(key, None)
         self._large.pop(key, None)
         self._were_large.discard(key)
-        self._whole[key] = self._whole_of(key, [])
+        self._whole[key] = self._new_whole()
         if whole is None:
             self._grow(_KEY_BYTES + len(key or ""))
 
@@ -164,7 +160,7 @@ class _CachedStore(ABC, Generic[Host, Whole]):
             self._send("clearAll", [*self._cleared])
             self._cleared.clear()
         if self._changes:
-            self._write_changes()
+            self._send(self._write_operation, [*self._changes.items()])
             self._changes.clear()
 
     def forget(self) -> None:
@@ -217,32 +213,38 @@ class _CachedStore(ABC, Generic[Host, Whole]):
         if key is None or self.misses < _BATCH_MISSES_MIN or self.misses * _EVENTS_PER_MISS_MAX < self._cache.count_events():
             return []
 
-        whole, large, were_large = self._whole, self._large, self._were_large
-        unknown = (other for other in self._cache.list_keys() if other not in whole and other not in large)
-        return [other for other in unknown if other != key and other not in were_large]
+        unknown = set(self._cache.list_keys()).difference(self._whole).difference(self._large) - self._were_large
+        unknown.discard(key)
+        return [*unknown]
 
     def _load(self, keys: list[Key], bytes_max: int) -> None:
         request = f'{{"{self._load_operation}":[{self._host.handle},{self.values.write(keys)},{bytes_max}]}}'
         answer = services.request(request)
         loaded = self.values.read(answer)
 
-        items = 0
-        for key, collection in zip(keys, loaded, strict=False):
-            if collection is not None:
-                self._whole[key] = self._whole_of(key, collection)
-                items += len(collection)
-            elif key not in self._large:
-                self._large[key] = _Large()
+        found = dict(zip(keys, loaded, strict=False))
+        if None in loaded:
+            for key in [key for key, collection in found.items() if collection is None]:
+                self._large.setdefault(key, _Large())
+                del found[key]
+
+        items = sum(map(len, found.values()))
+        self._keep(found)
 
         if keys[0] in self._whole:
             self._large.pop(keys[0], None)
         self._cache.bytes += len(request) + len(answer) + len(loaded) * _KEY_BYTES + items * _ITEM_BYTES
+
+    def _keep(self, loaded: dict[Key, Whole]) -> None:
+        self._whole.update(loaded)
 
 
 class CachedMapStore(_CachedStore[MapStore, dict[str, str]]):
     """Like ``MapStore``. Its names are canonical, so that they equal those from the host."""
 
     _load_operation = "loadMaps"
+    _write_operation = "putEntries"
+    _new_whole = dict
 
     def __init__(self, host: MapStore, cache: Collections) -> None:
         super().__init__(host, cache)
@@ -320,21 +322,17 @@ class CachedMapStore(_CachedStore[MapStore, dict[str, str]]):
         large.entries[name] = self._changes.setdefault(key, {})[name] = text
         self._grow(added_bytes)
 
-    def _whole_of(self, key: Key, loaded: list[Any]) -> dict[str, str]:
-        return dict(loaded)
-
     def _text_of(self, whole: dict[str, str]) -> str:
         # The order of code points is that of the host's UTF-8.
         return f"[[{'],['.join(map(','.join, sorted(whole.items())))}]]" if whole else "[]"
-
-    def _write_changes(self) -> None:
-        self._send("putEntries", [(key, name, text) for key, texts in self._changes.items() for name, text in texts.items()])
 
 
 class CachedListStore(_CachedStore[ListStore, list[str]]):
     """Like ``ListStore``. Appending loads nothing."""
 
     _load_operation = "loadLists"
+    _write_operation = "addElements"
+    _new_whole = list
 
     def add(self, key: Key, text: str) -> None:
         added_bytes = _ITEM_BYTES + len(text)
@@ -352,12 +350,10 @@ class CachedListStore(_CachedStore[ListStore, list[str]]):
             large.size += 1
         self._grow(added_bytes)
 
-    def _whole_of(self, key: Key, loaded: list[Any]) -> list[str]:
-        loaded += self._changes.get(key, ())
-        return loaded
+    def _keep(self, loaded: dict[Key, list[str]]) -> None:
+        for key in loaded.keys() & self._changes.keys():
+            loaded[key] += self._changes[key]
+        super()._keep(loaded)
 
     def _text_of(self, whole: list[str]) -> str:
         return f"[{','.join(whole)}]"
-
-    def _write_changes(self) -> None:
-        self._send("addElements", [*self._changes.items()])

@@ -5,11 +5,14 @@
 
 mod batches;
 
+use std::collections::BTreeMap;
+
 use millrace::batch::{BatchReader, BatchWriter, NO_TIMESTAMP};
 use millrace::{Data, Error, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use batches::Collection;
 use millrace_inspect::tags::canonical;
 
 /// The operations of the host's `put`.
@@ -35,6 +38,9 @@ pub struct Handle(pub u32, pub Option<i64>);
 /// The canonical text of the record's key, which the core gives to the language; `None` for a state without keys.
 type Key = Option<String>;
 
+/// The new text of some entries of a map, by the texts of their keys. `None` removes an entry.
+type MapChanges = BTreeMap<String, Option<String>>;
+
 /// A request about a state. Those that change it are answered by `null`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -59,13 +65,12 @@ pub enum Request<'a> {
     Count(Handle, Key),
     /// Returns the canonical text of an entry's key.
     KeyText(&'a RawValue),
-    /// Returns `[[[key, value], …] or null, …]`: the maps of the first keys, apart from those above a size in bytes.
+    /// Returns `[{key: value, …} or null, …]`: the maps of the first keys, apart from those above a size in bytes.
     /// Here and in the remaining requests, keys and values are JSON strings that hold their texts.
     LoadMaps(Handle, Vec<Key>, u32),
     /// Likewise returns `[[value, …] or null, …]`.
     LoadLists(Handle, Vec<Key>, u32),
-    /// Sets entries of maps, or removes them for `null`.
-    PutEntries(Handle, Vec<(Key, String, Option<String>)>),
+    PutEntries(Handle, Vec<(Key, MapChanges)>),
     /// Appends to the lists of distinct keys.
     AddElements(Handle, Vec<(Key, Vec<String>)>),
     ClearAll(Handle, Vec<Key>),
@@ -102,10 +107,10 @@ pub fn answer(store: &dyn Store, request: Request<'_>) -> Result<String> {
         Request::KeyText(entry) => return Ok(canonical(entry.get())?),
         Request::GetValues(handle, keys) => return batches::get_values(store, handle, keys),
         Request::LoadMaps(handle, keys, bytes_max) => {
-            return batches::load(store, handle, keys, bytes_max, batches::write_entry);
+            return batches::load(store, handle, keys, bytes_max, Collection::Map);
         }
         Request::LoadLists(handle, keys, bytes_max) => {
-            return batches::load(store, handle, keys, bytes_max, batches::write_element);
+            return batches::load(store, handle, keys, bytes_max, Collection::List);
         }
         Request::PutValues(handle, values) => batches::put_values(store, handle, values),
         Request::PutEntries(handle, rows) => batches::put_entries(store, handle, rows),

@@ -4,7 +4,7 @@ use millrace::batch::{BatchReader, BatchWriter};
 use millrace::{Error, Result};
 use serde_json::value::RawValue;
 
-use super::{DELETE, DELETE_ALL, Entries, Handle, Key, SCAN_BYTES, SET, Store};
+use super::{DELETE, DELETE_ALL, Entries, Handle, Key, MapChanges, SCAN_BYTES, SET, Store};
 
 /// Target size of a batch of changes, in bytes.
 const PUT_BYTES: usize = 64 * 1024;
@@ -102,15 +102,28 @@ pub(super) fn put_values(store: &dyn Store, handle: Handle, values: Vec<(String,
     changes.send();
 }
 
-/// Writes one entry or element of a load, given its sub-key and its value.
-type WriteItem = fn(&[u8], &str, &mut Vec<u8>) -> serde_json::Result<()>;
-
-pub(super) fn write_entry(sub_key: &[u8], value: &str, out: &mut Vec<u8>) -> serde_json::Result<()> {
-    serde_json::to_writer(out, &(String::from_utf8_lossy(sub_key), value))
+/// A map is loaded as a JSON object, and a list as an array, so that the language's parser builds the collection itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Collection {
+    Map,
+    List,
 }
 
-pub(super) fn write_element(_: &[u8], value: &str, out: &mut Vec<u8>) -> serde_json::Result<()> {
-    serde_json::to_writer(out, value)
+impl Collection {
+    const fn brackets(self) -> [u8; 2] {
+        match self {
+            Self::Map => *b"{}",
+            Self::List => *b"[]",
+        }
+    }
+
+    fn write_item(self, sub_key: &[u8], value: &str, out: &mut Vec<u8>) -> serde_json::Result<()> {
+        if self == Self::Map {
+            serde_json::to_writer(&mut *out, &String::from_utf8_lossy(sub_key))?;
+            out.push(b':');
+        }
+        serde_json::to_writer(out, value)
+    }
 }
 
 /// Returns the items of the first keys, and at least of one. A key whose items exceed `bytes_max` gets `null`.
@@ -119,12 +132,12 @@ pub(super) fn load(
     handle: Handle,
     keys: Vec<Key>,
     bytes_max: u32,
-    write: WriteItem,
+    collection: Collection,
 ) -> Result<String> {
     let mut out = vec![b'['];
     for key in keys {
         let start = out.len();
-        if !load_one(&Entries::new(store, handle, key), bytes_max, write, &mut out)? {
+        if !load_one(&Entries::new(store, handle, key), bytes_max, collection, &mut out)? {
             out.truncate(start);
             out.extend_from_slice(b"null");
         }
@@ -135,18 +148,19 @@ pub(super) fn load(
         }
     }
 
-    close_list(&mut out);
+    close(&mut out, b']');
     Ok(String::from_utf8(out)?)
 }
 
-/// Appends the list of a key's items. Returns whether they fit.
-fn load_one(entries: &Entries<'_>, bytes_max: u32, write: WriteItem, out: &mut Vec<u8>) -> Result<bool> {
+/// Appends a key's collection. Returns whether it fits.
+fn load_one(entries: &Entries<'_>, bytes_max: u32, collection: Collection, out: &mut Vec<u8>) -> Result<bool> {
     let mut bytes = 0;
     let mut written = Ok(());
 
     // The host counts less for each item, so a page of the full size would have many items too many.
     let page_bytes = (bytes_max / 2).min(SCAN_BYTES);
-    out.push(b'[');
+    let [opening, closing] = collection.brackets();
+    out.push(opening);
     entries.scan_all(page_bytes, |sub_key, value| {
         // Expired items count too, because it takes time to skip them.
         bytes += ITEM_OVERHEAD_BYTES + sub_key.len() + value.map_or(0, str::len);
@@ -155,20 +169,20 @@ fn load_one(entries: &Entries<'_>, bytes_max: u32, write: WriteItem, out: &mut V
         }
 
         let Some(value) = value else { return true };
-        written = write(sub_key, value, out);
+        written = collection.write_item(sub_key, value, out);
         out.push(b',');
         written.is_ok()
     })?;
-    close_list(out);
+    close(out, closing);
 
     written?;
     Ok(bytes <= bytes_max as usize)
 }
 
-/// Ends a list whose items are each followed by a comma.
-fn close_list(out: &mut Vec<u8>) {
+/// Ends an array or an object whose items are each followed by a comma.
+fn close(out: &mut Vec<u8>, bracket: u8) {
     out.pop_if(|last| *last == b',');
-    out.push(b']');
+    out.push(bracket);
 }
 
 pub(super) fn clear_all(store: &dyn Store, handle: Handle, keys: Vec<Key>) {
@@ -179,10 +193,13 @@ pub(super) fn clear_all(store: &dyn Store, handle: Handle, keys: Vec<Key>) {
     changes.send();
 }
 
-pub(super) fn put_entries(store: &dyn Store, handle: Handle, rows: Vec<(Key, String, Option<String>)>) {
+pub(super) fn put_entries(store: &dyn Store, handle: Handle, rows: Vec<(Key, MapChanges)>) {
     let mut changes = Changes::new(store, handle);
-    for (key, name, value) in rows {
-        changes.set_or_delete(&Entries::new(store, handle, key), name.as_bytes(), value.as_deref());
+    for (key, of_key) in rows {
+        let map = Entries::new(store, handle, key);
+        for (name, value) in of_key {
+            changes.set_or_delete(&map, name.as_bytes(), value.as_deref());
+        }
     }
     changes.send();
 }
