@@ -150,7 +150,13 @@ export class StoredList {
   }
 }
 
-/** @typedef {{ name: string, stored: string, value: unknown }} Lent An object that the function holds, and its stored text. */
+/**
+ * An object that the function holds.
+ * @typedef {object} Lent
+ * @property {string} name
+ * @property {string | undefined} stored Its stored text, unless it has to be stored in any case.
+ * @property {unknown} value
+ */
 
 /** The map of the current key, or a broadcast state. */
 export class StoredMap {
@@ -206,6 +212,14 @@ export class StoredMap {
     const { store } = this;
     if (this.batch.current !== this.context) this.batch.of(this.context);
     const name = quoted.get(key) ?? nameOf(store, key);
+
+    // An object that came from this entry is encoded when the function ends, so encoding it now would be wasted.
+    const lent = this.lent?.get(name);
+    if (lent && lent.value === value && this.readOnly === undefined) {
+      lent.stored = undefined;
+      return this;
+    }
+
     // The quotient is 1 for finite numbers other than 0 and -0.
     const isNumber = typeof value === "number" && value / value === 1;
     const stored = isNumber ? "" + value : stringify(typeof value === "string" ? value : store.values.state(value));
