@@ -230,9 +230,10 @@ class KeyedContext(Context):
         """The state of the key; None if it has none. It may be changed in place or replaced."""
         entry = self._entry
         if entry is None:
-            place = self._here()
+            # Calls are most of this property's cost, so it makes them only if they have something to do.
+            place = self._here() if self._place is None else self._place
             entry = self._entry = self._entries[place]
-            if self._has_ttl and self._used[place]:
+            if self._has_ttl and self._used[place] and not entry.is_written:
                 self._look_for_change(entry)
             # A state that was read is always saved, because it may have been changed in place.
             self._used[place] = 1

@@ -79,7 +79,7 @@ class Process:
         on_record = self._handlers.get(None)
         values = self._plan.values
         watcher = self._plan.watcher
-        is_sampling = values.shares_objects
+        shares_objects = is_sampling = values.shares_objects
 
         for chain.origin, event in enumerate(events):
             if len(event) == 3:
@@ -119,9 +119,12 @@ class Process:
                 if context._new_sides or context._views or attributes:
                     context._end_event(chain.origin)
                 if context._entry is not None:
-                    # A reference from here would make a new state look shared.
-                    result = emitted = None
-                    context._keep_state(context._entry)
+                    if shares_objects and context._entry.state is context._before:
+                        context._entry = None
+                    else:
+                        # A reference from here would make a new state look shared.
+                        result = emitted = None
+                        context._keep_state(context._entry)
                     if is_sampling:
                         watcher.after_event(cache.entries[event[0]], values)
             except Exception as error:
