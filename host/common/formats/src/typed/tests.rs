@@ -115,7 +115,9 @@ fn a_conversion_counts_the_times_that_lose_milliseconds() {
 fn microseconds_are_cut_towards_the_past_and_nulls_stay() {
     let chunk = |ty: &str, values: [Value; 3]| {
         let mut chunk = Chunk::new(Arc::new(format!("t {ty}").parse().unwrap()));
-        values.iter().for_each(|value| chunk.push_json(json!({ "t": value }).to_string().as_bytes()).unwrap());
+        for value in values {
+            chunk.push_json(json!({ "t": value }).to_string().as_bytes()).unwrap();
+        }
         chunk
     };
     let stored = || {
