@@ -213,7 +213,8 @@ class _CachedStore(ABC, Generic[Host, Whole]):
         if key is None or self.misses < _BATCH_MISSES_MIN or self.misses * _EVENTS_PER_MISS_MAX < self._cache.count_events():
             return []
 
-        unknown = set(self._cache.list_keys()).difference(self._whole).difference(self._large) - self._were_large
+        unknown: set[Key] = set(self._cache.list_keys())
+        unknown = unknown.difference(self._whole).difference(self._large).difference(self._were_large)
         unknown.discard(key)
         return [*unknown]
 
@@ -244,7 +245,7 @@ class CachedMapStore(_CachedStore[MapStore, dict[str, str]]):
 
     _load_operation = "loadMaps"
     _write_operation = "putEntries"
-    _new_whole = dict
+    _new_whole = dict[str, str]
 
     def __init__(self, host: MapStore, cache: Collections) -> None:
         super().__init__(host, cache)
@@ -332,7 +333,7 @@ class CachedListStore(_CachedStore[ListStore, list[str]]):
 
     _load_operation = "loadLists"
     _write_operation = "addElements"
-    _new_whole = list
+    _new_whole = list[str]
 
     def add(self, key: Key, text: str) -> None:
         added_bytes = _ITEM_BYTES + len(text)
