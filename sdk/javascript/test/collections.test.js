@@ -81,6 +81,7 @@ function change(entries, elements, seed) {
     else if (choice < 19) seen.push(entries.delete(key));
     else if (choice < 24) elements.push(value);
     else if (choice < 30) seen.push(increase(entries.get(key)));
+    else if (choice < 33) entries.set(key, increase(entries.get(key) ?? value));
     else entries.set(key, value);
   }
   return show(seen);
