@@ -121,3 +121,23 @@ def test_removing_a_deployment_warns_about_the_slot_that_it_leaves(sql: Sql, pos
     (slot,) = psql(url, "SELECT slot_name FROM pg_replication_slots WHERE database = current_database()")
     assert f'"{slot}"' in " ".join(removal["warnings"])
     psql(url, f"SELECT pg_drop_replication_slot('{slot}')")
+
+
+def test_declaring_a_primary_key_gets_a_deployment_past_a_duplicate(sql: Sql, postgres: Postgres) -> None:
+    postgres.run("CREATE TABLE amounts (id int PRIMARY KEY, amount int)")
+
+    def deploy(columns: str) -> None:
+        source = table("t", "id INT, amount INT", "connector=stream stream=amounts")
+        script = source + table("o", columns, postgres.jdbc("amounts")) + "INSERT INTO o SELECT * FROM t"
+        (sql.folder / "amounts.sql").write_text(script)
+        run(BINARY, "deploy", "amounts", sql.folder / "amounts.sql", "-m", sql.address)
+
+    sql.rest("streams/amounts", b'{"id": 1, "amount": 5}')
+    deploy("id INT, amount INT")
+    until(lambda: postgres.run("TABLE amounts"), ["1|5"])
+    sql.rest("streams/amounts", b'{"id": 1, "amount": 7}\n{"id": 2, "amount": 9}')
+    until(lambda: "declare a PRIMARY KEY" in sql.failures())
+
+    deploy("id INT PRIMARY KEY NOT ENFORCED, amount INT")
+    until(lambda: postgres.run("TABLE amounts"), ["1|7", "2|9"])
+    run(BINARY, "deployments", "remove", "amounts", "-m", sql.address)
