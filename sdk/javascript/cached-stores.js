@@ -286,8 +286,8 @@ class CachedStore {
  */
 
 /**
- * The texts of a map's entries by their names, and their number. It is a plain object, because the parser builds that several
- * times as fast as the interpreter builds a `Map`. Names are JSON, so none equals `length` or an inherited property.
+ * The texts of a map's entries by their names, and their number. It is a plain object, which the native parser
+ * builds without the interpreter. Names are JSON, so none equals `length` or an inherited property.
  * @typedef {{ [name: string]: any, length: number }} WholeMap
  */
 
