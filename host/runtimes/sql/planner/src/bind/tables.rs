@@ -178,7 +178,9 @@ impl Binder<'_> {
         let mut exprs = Vec::new();
         for (position, column) in table.table.columns.iter().enumerate() {
             let value = if let Some(source) = names.iter().position(|name| *name == column.name) {
-                let (value, target) = (rel.column(source), format!("the column '{}'", column.name));
+                let value = rel.column(source);
+                let target = format!("the column '{}'", column.name);
+
                 // Users expect a DECIMAL column to round a computed amount, but not a timestamp to lose its milliseconds.
                 if matches!(column.ty, Type::Timestamp(_) | Type::TimestampLtz(_)) {
                     self.warn_of_lost_digits(&target, &value.ty, &column.ty);
