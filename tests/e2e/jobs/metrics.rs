@@ -77,15 +77,18 @@ async fn figures_follow_a_job_that_is_held_up() -> Result<()> {
     let details = cluster.wait_running(&job).await?;
     let [source, sink] = [0, 1].map(|vertex| format!("/jobs/{job}/vertices/{}", details.vertices[vertex].id));
 
-    let is_high = |answer: &Value| answer["backpressureLevel"] == "high";
-    let held_up = until(&cluster, &format!("{source}/backpressure"), is_high).await?;
+    let is_held_up = |answer: &Value| {
+        // The first sample can include the idle time while the job started.
+        let is_idle = answer["subtasks"][0]["idleRatio"].as_f64() >= Some(0.2);
+        answer["backpressureLevel"] == "high" && !is_idle
+    };
+    until(&cluster, &format!("{source}/backpressure"), is_held_up).await?;
     let is_busy = |answer: &Value| {
         // A subtask is missing if its TaskManager has not answered in time.
         (0..2_usize).all(|subtask| answer["subtasks"][subtask]["busyRatio"].as_f64() > Some(0.7))
     };
     let working = until(&cluster, &format!("{sink}/backpressure"), is_busy).await?;
     assert_eq!(working["backpressureLevel"], "ok", "{working:#}");
-    assert!(held_up["subtasks"][0]["idleRatio"].as_f64() < Some(0.2), "{held_up:#}");
 
     // The second vertex reads the first one's records from both TaskManagers, and the guest's time counts for the task.
     let names = "numRecordsIn,numRecordsInPerSecond,numBuffersInLocal,numBuffersInRemote,busyTimeMsPerSecond,\
