@@ -236,6 +236,12 @@ async fn s3_conforms() {
     };
     let access = StorageAccess::new(options.clone(), scratch.path().to_owned());
     let at = |name: &str| StorageLocation::parse(&server.prefix(name)).unwrap();
+
+    // The server creates its volumes for the first object that has content. That can take so long that the write is
+    // repeated, and the abandoned attempt then brings the object back after its deletion.
+    let elsewhere = access.create(&at("warm-up")).unwrap();
+    elsewhere.write("first", [pattern(1_000, 0)]).await.unwrap();
+
     conforms(&access, &at("cluster/store")).await;
     assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 
