@@ -11,7 +11,8 @@
 //!
 //! Idleness propagates with the watermarks, like Flink's `WatermarkStatus`: an operator is idle while all its open
 //! inputs are idle. A watermark generator instead declares its own idleness. Idle inputs hold no watermark back. The
-//! watermark that an input reached before it became idle still counts.
+//! watermark that an input reached before it became idle still counts. While all open inputs are idle, the watermark is
+//! at least the minimum of those that have had one.
 //!
 //! An asynchronous operator waits for external results. It receives watermarks like a guest, but forwards a watermark
 //! only after the runner reports that all earlier rows were emitted. So it forwards the last watermark when no row is

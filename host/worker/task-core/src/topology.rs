@@ -68,8 +68,17 @@ impl Operator {
 
     /// Updates the combined watermark: the minimum of the active inputs. Flink's `CombinedWatermarkStatus`.
     pub(crate) fn combine(&mut self) {
-        let active = self.inputs.iter().filter(|slot| !slot.idle && !slot.ended).map(|slot| slot.watermark).min();
-        let least = if self.input_ended() { Some(MAX_EVENT_TIME) } else { active };
+        let open = self.inputs.iter().filter(|slot| !slot.ended);
+        let least = if self.input_ended() {
+            Some(MAX_EVENT_TIME)
+        } else if self.inputs_idle() {
+            // An empty input may be the last one to become idle, and would then hold the others back for good.
+            // Only the end of all inputs gives the final watermark.
+            let is_ordinary = |watermark: &EventTime| MIN_EVENT_TIME < *watermark && *watermark < MAX_EVENT_TIME;
+            open.map(|slot| slot.watermark).filter(is_ordinary).min()
+        } else {
+            open.filter(|slot| !slot.idle).map(|slot| slot.watermark).min()
+        };
         self.reached = self.reached.max(least.unwrap_or(self.reached));
     }
 

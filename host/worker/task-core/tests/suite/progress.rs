@@ -180,6 +180,16 @@ fn an_idle_input_holds_nothing_back_and_falls_nowhere() {
 }
 
 #[test]
+fn an_empty_input_holds_nothing_back_when_it_is_the_last_to_become_idle() {
+    let mut progress = chain(&[Kind::Guest], &[], &[0, 0], &[0]);
+    assert!(after(&mut progress, gate(0, 10)).is_empty());
+    assert!(after(&mut progress, Input::GateIdle { gate: 0 }).is_empty());
+
+    let commands = after(&mut progress, Input::GateIdle { gate: 1 });
+    assert_eq!(commands, ["fire 0 10", "watermark 0 10", "forward 0 10", "idle 0"]);
+}
+
+#[test]
 fn idleness_passes_a_chain_after_the_watermark() {
     let mut progress = chain(&[Kind::Guest, Kind::Guest], &[(0, 1)], &[0], &[0, 1]);
     progress.apply(gate(0, 5)).unwrap();

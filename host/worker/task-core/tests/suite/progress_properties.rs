@@ -135,7 +135,8 @@ impl<'a> Model<'a> {
         for node in 0..self.nodes.len() {
             let inputs = self.inputs(node);
             let active = inputs.iter().filter(|input| !input.1 && !input.2).map(|input| input.0).min();
-            let least = if self.input_ended(node) { Some(MAX) } else { active };
+            let begun = inputs.iter().map(|input| input.0).filter(|at| MIN_EVENT_TIME < *at && *at < MAX).min();
+            let least = if self.input_ended(node) { Some(MAX) } else { active.or(begun) };
             let seen = &mut self.nodes[node];
             seen.reached = seen.reached.max(least.unwrap_or(MIN_EVENT_TIME));
         }
