@@ -9,6 +9,7 @@
 mod csv_columns;
 mod csv_header;
 mod csv_syntax;
+mod csv_totals;
 mod draft;
 mod json_columns;
 mod spelling;

@@ -2,27 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_formats::json::shown;
 use millrace_formats::sample::{SampledFile, column_names};
 use millrace_formats::typed::FIELDS_MAX;
 use sql_scalar::Field;
 
-use super::csv_header::{self, begins_with_header, is_from_sink, title_length, top_records};
-use super::csv_syntax::{self, Record, records, usual_width};
+use super::csv_header::{self, begins_with_header, title_length, top_records};
+use super::csv_syntax::{self, Record, is_from_sink, records, usual_width};
+use super::csv_totals::Totals;
 use super::draft::Draft;
 use super::spelling::proves_decimal_separator;
 use super::values::{self, DecimalComma, Origin};
 use crate::table::TableError;
-
-/// The words with which a line below the rows begins if it sums them up.
-const TOTALS: [&str; 6] = ["total", "totals", "grand total", "sum", "summe", "gesamt"];
 
 pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, TableError> {
     let Some(longest) = sample.iter().max_by_key(|file| file.text.len()) else { return Ok(Vec::new()) };
     if longest.text.trim_start_matches(['[', ' ', '\r', '\n']).starts_with("{\"") {
         return Err(TableError::at("format", format!("\"{}\" contains JSON; set 'format' = 'json'", longest.path)));
     }
-    csv_syntax::detect(draft, &longest.text)?;
+    csv_syntax::detect(draft, longest)?;
     for file in sample {
         check_line_ends(draft, file)?;
     }
@@ -51,13 +48,7 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
         draft.set("extra-fields", "ignore-empty");
     }
     columns.decide_about_empty_rows(draft, has_header);
-    if let Some((path, word)) = &columns.total {
-        draft.warnings.push(format!(
-            "the last line of \"{path}\" begins with {}, and is read as a row; if it is a footer, leave it out with WHERE \
-             or 'csv.skip-prefix'",
-            shown(word)
-        ));
-    }
+    draft.warnings.extend(columns.doubt_about_total.take());
 
     let origin = Origin::Csv(columns.decimal_comma(draft));
     let mut fields = Vec::new();
@@ -103,8 +94,8 @@ struct Columns {
     /// Whether there are other rows without values between the rows of a file, and whether there are any below them.
     has_inner_empty_rows: bool,
     has_final_empty_rows: bool,
-    /// A file whose last row seems to sum up the others, and the first value of that row.
-    total: Option<(String, String)>,
+    /// The warning about a row that seems to sum up others.
+    doubt_about_total: Option<String>,
 }
 
 impl Columns {
@@ -158,7 +149,7 @@ impl Columns {
 
         let skipped = if has_header { title_length + 1 + draft.line_count("skip-lines-after-header")? } else { 0 };
         let mut follows_empty_row = false;
-        let mut total = None;
+        let mut totals = Totals::default();
         for record in records(draft, &file.text)?.skip(skipped) {
             // The job reports such a record. Its values may be in the wrong columns.
             if (record.len() < width && !allows_short) || (is_long(&record) && !allows_long) {
@@ -167,23 +158,20 @@ impl Columns {
 
             self.has_trailing_delimiters |= record.len() > width;
             match record.iter().find(|value| !value.is_empty()) {
-                Some(first) => {
-                    self.has_inner_empty_rows |= std::mem::take(&mut follows_empty_row);
-                    let is_total = TOTALS.iter().any(|word| word.eq_ignore_ascii_case(first.trim_end_matches(':')));
-                    total = is_total.then(|| first.clone());
-                }
+                Some(_) => self.has_inner_empty_rows |= std::mem::take(&mut follows_empty_row),
                 None if width == 1 || is_from_sink(file) => self.has_null_rows = true,
                 None => follows_empty_row = true,
             }
 
+            totals.add(&record);
             for (target, value) in targets.iter().zip(record).filter(|(_, value)| !value.is_empty()) {
                 self.values[*target].insert(value);
             }
         }
 
         self.has_final_empty_rows |= follows_empty_row;
-        if let Some(word) = total {
-            self.total = Some((file.path.clone(), word));
+        if self.doubt_about_total.is_none() {
+            self.doubt_about_total = totals.warning(file);
         }
         Ok(())
     }

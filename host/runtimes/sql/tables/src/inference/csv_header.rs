@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use millrace_formats::sample::SampledFile;
 
-use super::csv_syntax::{Record, TOP_RECORDS_MAX, records, usual_width};
+use super::csv_syntax::{Record, TOP_RECORDS_MAX, is_from_sink, records, usual_width};
 use super::draft::Draft;
 use super::spelling::Class;
 use crate::table::TableError;
@@ -101,11 +101,6 @@ pub fn detect(draft: &mut Draft, file: &SampledFile, sample: &[SampledFile]) -> 
     Ok(has_header)
 }
 
-/// The file source recognises a sink's files in the same way.
-pub fn is_from_sink(file: &SampledFile) -> bool {
-    file.path.rsplit('/').next().is_some_and(|name| name.starts_with("part-"))
-}
-
 /// Guesses for a file whose columns are all text, and warns unless something supports the guess. Most files have a header,
 /// but a sink writes none by default.
 fn text_begins_with_header(
@@ -124,7 +119,17 @@ fn text_begins_with_header(
         let shares_value = |row: &Record| row != first && row.iter().zip(first).any(|(value, own)| value == own);
         let shares_no_name = |other: &Record| other.iter().all(|name| !first.contains(name));
         let is_only_record = rows.is_empty() && other_firsts.is_empty();
-        if is_only_record || rows.iter().any(shares_value) || other_firsts.iter().any(shares_no_name) {
+        if is_only_record || other_firsts.iter().any(shares_no_name) {
+            return Ok(false);
+        }
+
+        // A value can also happen to equal the name of its column.
+        if rows.iter().any(shares_value) {
+            draft.warnings.push(format!(
+                "the first line of \"{}\" is taken for a row, but could be a header; set 'csv.header' = 'true' if it is \
+                 one, and otherwise 'false'",
+                file.path
+            ));
             return Ok(false);
         }
     }
@@ -133,7 +138,8 @@ fn text_begins_with_header(
     let is_numbered = |row: &Record| row.first().is_some_and(|value| Class::of(value) == Class::Number);
     let has_index = first.first().is_some_and(String::is_empty) && !rows.is_empty() && rows.iter().all(is_numbered);
 
-    if !has_index && !other_firsts.contains(first) && !stands_out(first, rows) {
+    let is_spelled_as_header = !is_from_sink(file) && stands_out(first, rows);
+    if !has_index && !other_firsts.contains(first) && !is_spelled_as_header {
         draft.warnings.push(format!(
             "the first line of \"{}\" is taken for a header, but could be a row; set 'csv.header' = 'false' if it is \
              one, and otherwise 'true'",

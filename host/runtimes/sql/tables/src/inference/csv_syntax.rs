@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_formats::csv::{CsvParser, Fed, Syntax};
 use millrace_formats::line::{Line, LineEnd};
+use millrace_formats::sample::SampledFile;
 
 use super::draft::Draft;
 use super::spelling::{Class, unit_of_number};
@@ -115,8 +116,20 @@ fn has_commas_only_in_numbers(draft: &Draft, text: &str) -> Result<bool, TableEr
     Ok(records(draft, text)?.take(TOP_RECORDS_MAX).flatten().all(|field| !field.contains(',') || is_number(&field)))
 }
 
+/// The file source recognises a sink's files in the same way.
+pub fn is_from_sink(file: &SampledFile) -> bool {
+    file.path.rsplit('/').next().is_some_and(|name| name.starts_with("part-"))
+}
+
 /// Warns if another delimiter fits as well as the one that it returns.
-fn choose_delimiter(draft: &mut Draft, text: &str) -> Result<&'static str, TableError> {
+fn choose_delimiter(draft: &mut Draft, file: &SampledFile) -> Result<&'static str, TableError> {
+    let doubt = |chosen: &str, other: &str| {
+        format!(
+            "its lines are split at '{chosen}', but '{other}' fits them too; set 'csv.field-delimiter' to the right one"
+        )
+    };
+
+    let text = file.text.as_str();
     let mut fits = Vec::new();
     for delimiter in DELIMITERS {
         fits.extend(fit(&draft.with("field-delimiter", delimiter), text)?.map(|fit| (fit, delimiter)));
@@ -124,27 +137,34 @@ fn choose_delimiter(draft: &mut Draft, text: &str) -> Result<&'static str, Table
     fits.sort_by(|(one, _), (other, _)| other.cmp(one));
     let Some(((best, chosen), others)) = fits.split_first() else { return delimiter_of_first_record(draft, text) };
 
-    for (rival, delimiter) in others.iter().filter(|(rival, _)| rival.regular_records == best.regular_records) {
-        if *chosen == "," && has_commas_only_in_numbers(&draft.with("field-delimiter", delimiter), text)? {
+    let rivals: Vec<_> = others.iter().filter(|(rival, _)| rival.regular_records == best.regular_records).collect();
+
+    // By default, a sink writes commas between fields, and semicolons between the elements of an array.
+    if is_from_sink(file) && rivals.iter().any(|(_, delimiter)| *delimiter == ",") {
+        draft.warnings.push(doubt(",", chosen));
+        return Ok(",");
+    }
+
+    for (rival, delimiter) in rivals {
+        let may_have_decimal_commas = *chosen == "," && !is_from_sink(file);
+        if may_have_decimal_commas && has_commas_only_in_numbers(&draft.with("field-delimiter", delimiter), text)? {
             return Ok(*delimiter);
         }
-        if rival.typed_percent == best.typed_percent {
-            draft.warnings.push(format!(
-                "its lines are split at '{chosen}', but '{delimiter}' fits them too; set 'csv.field-delimiter' to \
-                 the right one"
-            ));
+        if rival.typed_percent == best.typed_percent || is_from_sink(file) {
+            draft.warnings.push(doubt(chosen, delimiter));
         }
     }
     Ok(*chosen)
 }
 
 /// Adds the options for whatever differs from RFC 4180.
-pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
+pub fn detect(draft: &mut Draft, file: &SampledFile) -> Result<(), TableError> {
     if draft.get("field-delimiter").is_none() {
-        let delimiter = choose_delimiter(draft, text)?;
+        let delimiter = choose_delimiter(draft, file)?;
         draft.set("field-delimiter", delimiter);
     }
 
+    let text = file.text.as_str();
     let is_well_formed = |trial: &Draft| parse(trial, text, true).map(|mut all| all.all(|record| record.is_some()));
     if text.contains("\\\"") && !is_well_formed(draft)? && is_well_formed(&draft.with("escape-character", "\\"))? {
         draft.set("escape-character", "\\");

@@ -4,8 +4,11 @@ use millrace_formats::sample::NULL_MARKS;
 
 use crate::text::DOUBLE_DIGITS_MAX;
 
-/// A longer text beside a number is more likely a name.
+/// A longer text beside a number is more likely a name, unless it is one word in lower case, such as `minutes`.
 const UNIT_CHARS_MAX: usize = 5;
+
+/// The currencies that stand before a number, and are neither a symbol nor a code of three capitals.
+const CURRENCY_WORDS: [&str; 5] = ["kr", "Kr", "Rs", "Rp", "Fr"];
 
 /// What a number may contain besides digits: signs, parentheses and separators.
 const NUMBER_SIGNS: &str = "+-\u{2212}().,'\u{2019} \u{a0}\u{202f}";
@@ -73,15 +76,17 @@ pub fn unit_of_number(text: &str) -> Option<&str> {
     let is_digit = |sign: char| sign.is_ascii_digit();
     let unit = text.trim_matches(|sign| is_digit(sign) || NUMBER_SIGNS.contains(sign));
     let has_other_signs = unit.contains(|sign| is_digit(sign) || "#;:_'".contains(sign));
-    if has_other_signs || unit.chars().count() > UNIT_CHARS_MAX || !text.contains(is_digit) {
+    let is_short = unit.chars().count() <= UNIT_CHARS_MAX || unit.chars().all(char::is_lowercase);
+    if has_other_signs || !is_short || !text.contains(is_digit) {
         return None;
     }
 
     // Letters before a number make it a name, as in `A12` or `Room 12`, unless they are a currency, as in `EUR 12`.
     let follows_letters = unit.ends_with(char::is_alphabetic) && !text.ends_with(unit);
-    let is_currency = unit.len() == 3
+    let is_currency_code = unit.len() == 3
         && unit.bytes().all(|byte| byte.is_ascii_uppercase())
         && text.strip_prefix(unit).is_some_and(|rest| rest.starts_with(char::is_whitespace));
+    let is_currency = is_currency_code || CURRENCY_WORDS.contains(&unit);
     (!follows_letters || is_currency).then_some(unit)
 }
 
@@ -119,6 +124,14 @@ pub fn fits_double(text: &str, decimal_separator: char) -> bool {
 pub fn date_part(text: &str) -> &str {
     let end = text.bytes().position(|byte| matches!(byte, b' ' | b'T' | b','));
     &text[..end.unwrap_or(text.len())]
+}
+
+/// Recognises a date as spreadsheets write it, such as `1-May-26`.
+pub fn has_month_name(date: &str) -> bool {
+    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+    let [day, month, year] = date.split('-').collect::<Vec<_>>()[..] else { return false };
+    has_only_digits_and(day, "") && MONTHS.contains(&month) && has_only_digits_and(year, "")
 }
 
 /// If a text begins with a date whose spelling does not show the order of its parts, returns its separator and the

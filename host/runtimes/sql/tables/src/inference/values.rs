@@ -7,11 +7,16 @@ use millrace_formats::sample::NULL_MARKS;
 use sql_scalar::{Type, Value};
 
 use super::draft::Draft;
-use super::spelling::{Class, date_part, date_patterns, fits_double, is_boolean, is_code, is_score, unit_of_number};
+use super::spelling::{
+    Class, date_part, date_patterns, fits_double, has_month_name, is_boolean, is_code, is_score, unit_of_number,
+};
 use crate::table::TableError;
 use crate::{text, times};
 
 const DECIMAL_DIGITS_MAX: u8 = 38;
+
+/// Numbers with more kinds of text beside them are more likely names, such as those of seats.
+const UNITS_MAX: usize = 3;
 
 const TIME_OPTIONS: [&str; 3] = ["date-format", "timestamp-format", "time-format"];
 const SEPARATOR_OPTIONS: [&str; 2] = ["decimal-separator", "thousands-separator"];
@@ -284,14 +289,20 @@ impl Column<'_> {
             ("numbers", &is_number)
         } else if self.most(is_date) {
             ("dates", &is_date)
+        } else if self.has_quantities() {
+            return Some(format!(
+                "the column `{path}` is STRING, so it is compared as text; if values such as {} are amounts, convert \
+                 them with REGEXP_EXTRACT and CAST",
+                shown(self.values[0])
+            ));
         } else {
             return None;
         };
 
         let advice = match self.values.iter().find(|value| !is_usual(value)) {
             Some(other) => format!(
-                "if {} stands for a missing value, list it in {}; if it is part of a title, a second header or a \
-                 footer, skip or remove that line",
+                "if {} stands for a missing value, list it in {}; if it is part of a title, set 'csv.skip-lines'; \
+                 if it is part of a second header or a footer, skip or remove that line",
                 shown(other),
                 self.option("null-values")
             ),
@@ -308,6 +319,20 @@ impl Column<'_> {
         2 * self.values.iter().filter(|value| test(value)).count() > self.values.len()
     }
 
+    /// Returns whether the values seem to be numbers with units or signs that no option would read.
+    fn has_quantities(&self) -> bool {
+        let is_number = |value: &str| value.parse::<f64>().is_ok();
+        let has_sign = |sign: char| self.any(|value| value.starts_with(sign));
+        if self.all(is_number) {
+            // Without a negative one, they may be telephone numbers.
+            return has_sign('+') && has_sign('-');
+        }
+
+        let unit_of = |value| unit_of_number(value).filter(|unit| !unit.is_empty());
+        let units: Vec<&str> = self.values.iter().copied().filter_map(unit_of).collect();
+        2 * units.len() > self.values.len() && BTreeSet::from_iter(units).len() <= UNITS_MAX
+    }
+
     /// Returns the settings with which all values would be numbers.
     fn settings_for_numbers(&self, origin: Origin) -> Option<String> {
         let mut units: BTreeSet<&str> = self.values.iter().copied().map(unit_of_number).collect::<Option<_>>()?;
@@ -320,7 +345,9 @@ impl Column<'_> {
         }
 
         let unit = units.first().map(|unit| ("number-units", *unit));
-        let mut separators = [Some(" "), Some(","), Some(".")];
+        let thousands = |sign| Some(("thousands-separator", sign));
+        let mut separators =
+            [thousands(" "), thousands(","), thousands("."), Some(("decimal-separator", ",")), thousands("'")];
         if unit.is_some() {
             separators[0] = None;
         }
@@ -329,7 +356,7 @@ impl Column<'_> {
         }
 
         for separator in separators {
-            let needed = unit.into_iter().chain(separator.map(|sign| ("thousands-separator", sign)));
+            let needed = unit.into_iter().chain(separator);
             let trial = needed.clone().fold(self.options.clone(), |trial, (name, value)| trial.with(name, value));
             // The separator may contradict one that the user has set.
             if let Ok(Some(_)) = self.number_type(&trial) {
@@ -346,7 +373,7 @@ impl Column<'_> {
     }
 
     fn setting(&self, name: &str, value: &str) -> String {
-        format!("{} = '{value}'", self.option(name))
+        format!("{} = '{}'", self.option(name), value.replace('\'', "''"))
     }
 
     fn ambiguity(&self, what: &str, example: &str, choices: &[(&str, &str)]) -> TableError {
@@ -370,7 +397,8 @@ fn is_address(text: &str) -> bool {
     text.parse::<std::net::Ipv4Addr>().is_ok()
 }
 
-/// Recognises a date in digits, which a time of day may follow.
+/// Recognises a date, which a time of day may follow.
 fn is_date(text: &str) -> bool {
-    date_patterns(text).is_some() || times::parse(date_part(text), &Type::Date).is_some() && text.contains('-')
+    let is_iso = times::parse(date_part(text), &Type::Date).is_some() && text.contains('-');
+    is_iso || date_patterns(text).is_some() || has_month_name(date_part(text))
 }

@@ -97,7 +97,10 @@ fn a_file_is_read_as_it_was_meant_or_gives_a_warning() {
         Ada,Paris~Bo,Leeds => could be a row
         Ada,Paris~Bo,Leeds WITH csv.header=false => no warning
         @Ada,Paris~Bo,Leeds => could be a row
-        @Ada,Paris~Bo,Paris => header=false AND no warning
+        @Ada,Paris~Bo,Paris => header=false AND could be a header
+        @guest,home~user1,cart~user2,pay => could be a row
+        @1,10;20~2,30;40 => (column0 BIGINT, column1 STRING) AND ';' fits them too
+        @ada,1;2~bob,3;4 WITH csv.header=false => (column0 STRING, column1 STRING) AND ';' fits them too
         @Ada,Paris~Bo,Leeds&@Cy,Rome => header=false AND no warning
         @Ada,Paris => header=false
         @name,town~Ada,Paris~Bo,Paris&@name,town~Cy,Rome => (name STRING, town STRING) AND no warning
@@ -112,7 +115,11 @@ fn a_file_is_read_as_it_was_meant_or_gives_a_warning() {
         Staff,~name,town~Ada,Paris => could be a title
         ,name~0,ann~1,bob => no warning
         Sales,May,~id,item,price~1,tea,2~2,milk,3 WITH csv.header=true => a second header
-        item,price~tea,2~milk,3~Total,5 => begins with 'Total'
+        item,price~tea,2~milk,3~Total,5 => has the label 'Total' AND 'csv.skip-prefix' = 'Total,'
+        item,price~Total Recall,2~milk,3~Total,5 WITH csv.skip-prefix=Total, => no warning
+        id,item,price~1,tea,2~,Total,2~,Average,2 => 'csv.skip-prefix' = ',Total,'
+        item,price~tea,2~milk,3~,5 => could be a total
+        item,price~tea,2~milk,3~,4 => no warning
         "#,
     );
 }
@@ -127,6 +134,17 @@ fn numbers_and_dates_that_become_text_give_a_warning() {
         id,a~1,"$1,200"~2,$5 => 'csv.fields.a.number-units' = '$' and 'csv.fields.a.thousands-separator' = ','
         id;a~1;1,50 €~2;2,75 € => '€' and 'csv.fields.a.thousands-separator' = '.'
         id,a~1,1 200~2,15 => set 'csv.fields.a.thousands-separator' = ' '
+        id;a~1;950,50~2;1 200,25 => set 'csv.fields.a.decimal-separator' = ','
+        id;a~1;9,50 €~2;1 200,00 € => '€' and 'csv.fields.a.decimal-separator' = ','
+        id,a~1,1'200.50~2,9.25 => set 'csv.fields.a.thousands-separator' = ''''
+        id,a~1,12 minutes~2,9 minutes => 'csv.fields.a.number-units' = 'minutes'
+        id;a~1;kr 12,50~2;kr 9,00 => 'csv.fields.a.number-units' = 'kr'
+        id,a~1,12 kg~2,900 g => are amounts
+        id,a~1,12 kg~2,9 kg~3,unknown => are amounts
+        id,a~1,+12~2,-9 => are amounts
+        id,a,b~1,12A,+4930123~2,14C,+331234~3,9D,+44123~4,7F,+1555 => no warning
+        id,a~1,1-May-26~2,12-Jun-26 => 'csv.fields.a.date-format'
+        id,a~1,1-May-26~2,12-Jun-26 WITH csv.fields.a.date-format=d-MMM-yy => (id BIGINT, a DATE) AND no warning
         id,a~1,5~2,6~3,unknown => 'unknown' stands for a missing value
         id,a~1,2026-01-31~2,2026-02-01~3,open => look like dates
         id,a~1,13/2/2026~2,2/13/2026 => 'csv.fields.a.date-format'
