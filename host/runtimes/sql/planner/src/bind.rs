@@ -17,6 +17,7 @@ mod dialects;
 mod expressions;
 mod from;
 mod grouping;
+mod lost_digits;
 mod over;
 mod patterns;
 mod queries;

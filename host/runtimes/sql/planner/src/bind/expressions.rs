@@ -7,6 +7,7 @@ use sql_syntax::{Error, Position, Result};
 use super::aggregates;
 use super::binder::{Binder, GROUP_ID, OVER_ONLY};
 use super::dialects::replacement_function;
+use super::lost_digits;
 use super::scope::{Content, Scope, field};
 use crate::exprs::{self, AGGREGATE, GROUP_WINDOW, GROUPING, OVER, SUBQUERY, USER_CALL, all, calls, placeholder, test};
 use crate::plan::{Order, Subquery, SubqueryKind};
@@ -50,23 +51,6 @@ pub(super) fn assign(at: Position, value: Expr, to: &Type, target: &str) -> Resu
         ));
     }
     at.locate(cast(value, to))
-}
-
-/// Returns whether an assignment can drop decimal places. As in sources, less than a millisecond does not count.
-fn loses_fraction(from: &Type, to: &Type) -> bool {
-    match (from, to) {
-        (Type::Float | Type::Double, Type::Decimal(..)) => true,
-        (Type::Decimal(_, given), Type::Decimal(_, kept)) => kept < given,
-        (
-            Type::Time(given) | Type::Timestamp(given) | Type::TimestampLtz(given),
-            Type::Time(kept @ ..3) | Type::Timestamp(kept @ ..3) | Type::TimestampLtz(kept @ ..3),
-        ) => kept < given,
-        (Type::Array(from), Type::Array(to)) | (Type::Map(_, from), Type::Map(_, to)) => loses_fraction(from, to),
-        (Type::Row(from), Type::Row(to)) => {
-            from.iter().zip(to.iter()).any(|(from, to)| loses_fraction(&from.ty, &to.ty))
-        }
-        _ => false,
-    }
 }
 
 fn check_size(at: Position, size: usize) -> Result<()> {
@@ -275,20 +259,10 @@ impl Binder<'_> {
         let mut converted = Vec::new();
         for (index, (value, ty)) in arguments.into_iter().zip(&function.arguments).enumerate() {
             let argument = format!("argument {} of {name}", index + 1);
-            self.warn_of_lost_digits(&argument, &value.ty, ty);
+            self.catalog.warnings.borrow_mut().extend(lost_digits::of_argument(&argument, &value, ty));
             converted.push(assign(at, value, ty, &argument)?);
         }
         Ok(placeholder(USER_CALL, number, converted, function.result.clone()))
-    }
-
-    /// Warns if an assignment can drop decimal places. Once it is bound, it cannot be told from a CAST that the user has written.
-    pub(super) fn warn_of_lost_digits(&self, target: &str, from: &Type, to: &Type) {
-        if loses_fraction(from, to) {
-            self.catalog.warnings.borrow_mut().insert(format!(
-                "{target} loses digits, because its type {to} has fewer decimal places than the value's type {from}: \
-                 declare it with that type, or CAST the value"
-            ));
-        }
     }
 
     /// Binds a subquery in an expression. `operands` are the values on the left of `IN`.

@@ -9,6 +9,7 @@ use sql_tables::{ChangelogMode, is_inference_mark};
 
 use super::binder::Binder;
 use super::expressions::assign;
+use super::lost_digits;
 use super::scope::{Content, ROWTIME, Scope, check_unique};
 use crate::catalog::Bound;
 use crate::error::unknown;
@@ -181,10 +182,7 @@ impl Binder<'_> {
                 let value = rel.column(source);
                 let target = format!("the column '{}'", column.name);
 
-                // Users expect a DECIMAL column to round a computed amount, but not a timestamp to lose its milliseconds.
-                if matches!(column.ty, Type::Timestamp(_) | Type::TimestampLtz(_)) {
-                    self.warn_of_lost_digits(&target, &value.ty, &column.ty);
-                }
+                self.catalog.warnings.borrow_mut().extend(lost_digits::of_column(&target, &value.ty, &column.ty));
                 assign(at, value, &column.ty, &target)?
             } else if let Some((_, value)) = statics.iter().find(|(key, _)| *key == position) {
                 value.clone()

@@ -75,6 +75,9 @@ fn an_argument_that_loses_digits_gives_a_warning_unless_it_is_cast() {
         ("TIMESTAMP(0)", "ts", true),
         ("DECIMAL(10, 2)", "CAST(price AS DECIMAL(10, 2))", false),
         ("DECIMAL(12, 2)", "whole", false),
+        ("DECIMAL(10, 2)", "whole", true),
+        ("DECIMAL(10, 2)", "p.id", true),
+        ("DECIMAL(10, 2)", "5", false),
         ("TIMESTAMP(3)", "ts", false),
     ] {
         let function = format!("CREATE FUNCTION f(v {parameter}) RETURNS INT AS 'code.f';");
@@ -89,6 +92,8 @@ fn inserting_milliseconds_into_a_column_of_seconds_gives_a_warning_unless_they_a
     for (column, value, warns) in [
         ("TIMESTAMP(0)", "ts", true),
         ("TIMESTAMP(0)", "CAST(ts AS TIMESTAMP(0))", false),
+        ("ARRAY<TIMESTAMP(0)>", "ARRAY[ts]", true),
+        ("TIME(0)", "CAST(ts AS TIME(3))", true),
         ("TIMESTAMP(3)", "ts", false),
         ("DECIMAL(10, 2)", "id * 1.125", false),
     ] {
