@@ -101,7 +101,7 @@ def test_a_scan_includes_inheriting_tables(sql: Sql, postgres: Postgres) -> None
     assert sql.rows(table("t", "id INT", postgres.jdbc("elder")) + "SELECT * FROM t") == [[1], [1], [2]]
 
 
-def test_removing_a_deployment_warns_about_the_slot_that_it_leaves(sql: Sql, postgres: Postgres) -> None:
+def test_a_new_generation_and_a_removal_warn_about_the_slots_that_they_leave(sql: Sql, postgres: Postgres) -> None:
     url = database(postgres, "left_behind")
     psql(url, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     manifest = f"""
@@ -114,13 +114,25 @@ def test_removing_a_deployment_warns_about_the_slot_that_it_leaves(sql: Sql, pos
     with zipfile.ZipFile(sql.folder / "changes.mrb", "w") as bundle:
         bundle.writestr("millrace.toml", manifest)
 
-    run(BINARY, "deploy", "left-behind", sql.folder / "changes.mrb", "-m", sql.address)
-    until(lambda: '"id":1' in sql.rest("streams/left_behind"))
-    removal = json.loads(run(BINARY, "deployments", "remove", "left-behind", "-m", sql.address, "--json"))
+    def warnings_of(*arguments) -> str:
+        return " ".join(json.loads(run(BINARY, *arguments, "-m", sql.address, "--json"))["warnings"])
 
-    (slot,) = psql(url, "SELECT slot_name FROM pg_replication_slots WHERE database = current_database()")
-    assert f'"{slot}"' in " ".join(removal["warnings"])
-    psql(url, f"SELECT pg_drop_replication_slot('{slot}')")
+    def slots() -> set[str]:
+        return set(psql(url, "SELECT slot_name FROM pg_replication_slots WHERE database = current_database()"))
+
+    deploy = ["deploy", "left-behind", sql.folder / "changes.mrb"]
+    warnings_of(*deploy)
+    until(lambda: '"id":1' in sql.rest("streams/left_behind"))
+    (first,) = slots()
+    assert "replication slot" not in warnings_of(*deploy, "-D", "execution.checkpointing.interval=2s")
+
+    assert f'"{first}"' in warnings_of(*deploy, "--generation=2")
+    until(lambda: sql.rest("streams/left_behind").count('"id":1') == 2)
+    (second,) = slots() - {first}
+    assert f'"{second}"' in warnings_of("deployments", "remove", "left-behind")
+
+    for slot in first, second:
+        psql(url, f"SELECT pg_drop_replication_slot('{slot}')")
 
 
 def test_declaring_a_primary_key_gets_a_deployment_past_a_duplicate(sql: Sql, postgres: Postgres) -> None:

@@ -169,7 +169,7 @@ impl TenantNamedJobs {
             Goal::Pause => self.end_waiting_trial(name).await?,
             Goal::Remove => {
                 if let Some(run) = &declaration.current {
-                    warnings = Box::pin(self.left_behind(name, run)).await;
+                    warnings = Box::pin(self.left_behind(name, run, None)).await;
                 }
                 self.interrupt_change(name).await?;
             }

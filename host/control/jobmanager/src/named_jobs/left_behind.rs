@@ -1,8 +1,9 @@
-//! Finds what a removed deployment leaves on the servers of its sources, such as a replication slot.
+//! Finds what a removed or replaced version of a deployment leaves on its sources' servers, such as a replication slot.
 //!
 //! Invariant: this only causes warnings. The objects stay, because the job's last savepoint is useless without them.
 
-use millrace_connector_api::Saved;
+use millrace_connector_api::{Saved, ServerObject};
+use millrace_graph::JobGraph;
 use millrace_job_core::declared::Run;
 use millrace_types::{Warning, WarningCode};
 
@@ -11,9 +12,33 @@ use crate::job::declared_name::DeclaredName;
 use crate::job::views::last_state;
 use crate::named_jobs::service::TenantNamedJobs;
 
+/// The version that replaces a run.
+pub(super) struct Successor<'a> {
+    pub graph: &'a JobGraph,
+    pub keeps_state: bool,
+}
+
+impl Successor<'_> {
+    /// Returns whether it goes on using the object of a source, which it finds by that source's state or by its name.
+    fn takes_over(&self, uid: &str, object: &ServerObject) -> bool {
+        self.graph.sources().any(|(.., node)| {
+            let Some(Ok(source)) = node.kind.native_connector().map(millrace_connector_registry::source) else {
+                return false;
+            };
+            let Some(own) = source.server_objects().kept(&Saved::default()) else { return false };
+            (self.keeps_state && node.uid == uid) || own == *object
+        })
+    }
+}
+
 impl TenantNamedJobs {
-    /// Returns a warning for each object that outlasts a run.
-    pub(super) async fn left_behind(&self, name: &DeclaredName, run: &Run) -> Vec<Warning> {
+    /// Returns a warning for each object that outlasts a run, and that no successor uses.
+    pub(super) async fn left_behind(
+        &self,
+        name: &DeclaredName,
+        run: &Run,
+        successor: Option<Successor<'_>>,
+    ) -> Vec<Warning> {
         let Ok(Some(graph)) = self.graph_of(name, run).await else { return Vec::new() };
         let mut sources = Vec::new();
         for (.., node) in graph.sources() {
@@ -37,13 +62,17 @@ impl TenantNamedJobs {
         let mut warnings = Vec::new();
         for (uid, source) in sources {
             let saved = state.as_ref().and_then(|state| saved_source(state.operators.get(uid)?)).unwrap_or_default();
-            if let Some(object) = source.server_objects().kept(&saved) {
-                warnings.push(WarningCode::SlotNotDropped.warning(format!(
-                    "{} stays on its server, which retains data for it and may run out of space. Remove it there, \
-                     unless a job will resume from the state of {}",
-                    object.description, name.name
-                )));
-            }
+            let Some(object) = source.server_objects().kept(&saved) else { continue };
+            let further_use = match &successor {
+                Some(successor) if successor.takes_over(uid, &object) => continue,
+                Some(_) => "you will roll back to the previous version",
+                None => "a job will resume from the state",
+            };
+            warnings.push(WarningCode::SlotNotDropped.warning(format!(
+                "{} stays on its server, which retains data for it and may run out of space. Remove it there, \
+                 unless {further_use} of {}",
+                object.description, name.name
+            )));
         }
         warnings
     }

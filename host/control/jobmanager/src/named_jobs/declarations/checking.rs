@@ -14,6 +14,7 @@ use crate::job::declared_name::DeclaredName;
 use crate::job::dropped_inputs::dropped_inputs;
 use crate::job::job_spec::repeats_output;
 use crate::job::run_settings::{DECLARATION, RECOVERY_PATH, RunSettings};
+use crate::named_jobs::left_behind::Successor;
 use crate::named_jobs::service::TenantNamedJobs;
 
 impl TenantNamedJobs {
@@ -68,6 +69,12 @@ impl TenantNamedJobs {
             }
             if let Some(state) = &state {
                 fit_graph(&graph, state, to.allow_non_restored_state)?;
+            }
+
+            // Mirrors and tables remove their own slots.
+            if let Some(run) = declaration.current.as_ref().filter(|_| rules.is_listed_as_deployment) {
+                let successor = Successor { graph: &graph, keeps_state };
+                warnings.extend(Box::pin(self.left_behind(name, run, Some(successor))).await);
             }
         }
         if !rules.needs_way_back {
