@@ -65,6 +65,7 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
         (["alter", "--overwrite"], "--forget-renames"),
         (["alter", "--include-column=t.secrte"], "cannot be removed"),
         (["alter", "--exclude-column=t.typo"], "t.typo"),
+        (["alter", "--exclude-column=t.id"], "in its key"),
         (["alter", "--overwrite", "--forget-renames", "--exclude-column=t.typo"], "t.typo"),
         (["alter", "--overwrite", "--forget-renames", "--add-table=typo"], "typo"),
         (["alter", "--add-table=typo"], "typo"),

@@ -103,10 +103,14 @@ impl Exclusions {
         }
     }
 
+    pub fn has_matched(&self, pattern: &str) -> bool {
+        self.0.iter().any(|known| known.pattern == pattern)
+    }
+
     /// Fails if a pattern has never matched. A typing error must not let a secret column through.
     pub fn check_patterns(&self, options: &Options) -> Result<()> {
         for pattern in &options.exclude_columns {
-            if !self.0.iter().any(|known| known.pattern == *pattern) {
+            if !self.has_matched(pattern) {
                 return Err(Error::unusable(
                     format!("no column of the selected tables matches the exclusion {pattern:?}"),
                     "use the form TABLE.COLUMN or SCHEMA.TABLE.COLUMN, where * matches any text. If the column was \

@@ -372,7 +372,26 @@ pub async fn check_restored_patterns(connection: &mut Connection, options: &Opti
         return Ok(());
     }
     let candidates = survey_before_start(connection, options).await?.candidates;
-    check_exclusions(options, &candidates, restored.states.exclusions.clone())
+    let known = &restored.states.exclusions;
+    for pattern in options.exclude_columns.iter().filter(|pattern| !known.has_matched(pattern)) {
+        check_excludes_no_key(pattern, &candidates)?;
+    }
+    check_exclusions(options, &candidates, known.clone())
+}
+
+/// Refuses a new exclusion that would pause a table.
+fn check_excludes_no_key(pattern: &str, candidates: &[Candidate]) -> Result<()> {
+    for Candidate { table, .. } in candidates {
+        let key = table.identity_key().or(table.primary_key()).unwrap_or_default();
+        if key.iter().any(|column| patterns::matches_column(pattern, &table.name, column)) {
+            let (fault, remedy) = EXCLUDED_KEY;
+            return Err(Error::unusable(
+                format!("the table {} {fault}", table.name.to_string().escape_debug()),
+                remedy,
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn check_exclusions(options: &Options, candidates: &[Candidate], mut exclusions: Exclusions) -> Result<()> {
