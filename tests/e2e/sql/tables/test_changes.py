@@ -192,6 +192,7 @@ def test_new_code_of_a_function_warns_about_the_tables_that_keep_the_old_one(sql
     define(2, "CREATE MATERIALIZED TABLE doubled AS SELECT times(v) AS v FROM (VALUES (1)) AS t (v);")
     assert "still uses" not in define(2)
     assert '"doubled" still uses the earlier definition' in define(3)
+    assert '"doubled" still uses the earlier definition' in define(4)
     sql.run("USE CATALOG millrace; DROP MATERIALIZED TABLE doubled; DROP FUNCTION times")
 
 

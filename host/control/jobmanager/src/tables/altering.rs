@@ -2,8 +2,6 @@
 //!
 //! Invariant: the changes of a script are one entry of the metadata log, which is written after all of them are checked.
 
-use std::collections::BTreeSet;
-
 use millrace_rest_api::SqlRequest;
 use millrace_sql_catalog::{CatalogChange, Entry, ObjectKind};
 use millrace_table_core::{
@@ -60,7 +58,7 @@ impl TenantTables {
         warnings.extend(self.check_capacity(&draft, starts_job).await?);
         catalog.store(&listing, &draft).await?;
 
-        warnings.extend(outdated(&draft).difference(&outdated(&listing.catalog)).cloned());
+        warnings.extend(outdated(&listing.catalog, &draft));
         warnings.extend(self.run_pass(lock, Phase::Declare).await?);
         warnings.extend(self.finish_drop(lock, &listing.catalog, &draft).await);
         Ok(warnings)
@@ -133,13 +131,17 @@ impl TenantTables {
     }
 }
 
-/// Returns a warning for each materialized table that runs with another definition than the catalog has.
-fn outdated(catalog: &Catalog) -> BTreeSet<String> {
+/// Returns a warning for each materialized table that runs with another definition than a change has just stored.
+fn outdated(before: &Catalog, catalog: &Catalog) -> Vec<String> {
     let newest =
         catalog.objects.iter().filter_map(|(name, it)| Some((name, it.materialized.as_ref()?.versions().last()?)));
     let warning = |(name, version): (&String, &TableVersion)| {
         let is_changed = |entry: &&Entry| {
             let Some(now) = catalog.objects.get(&entry.name) else { return false };
+            if before.objects.get(&entry.name).is_some_and(|old| old.entry == now.entry && old.bundle == now.bundle) {
+                return false;
+            }
+
             let has_new_code = now.kind == ObjectKind::Function && now.bundle != version.query.functions;
             has_new_code || now.entry != **entry
         };
