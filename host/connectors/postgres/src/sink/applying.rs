@@ -30,7 +30,8 @@ const VALUES_PER_STATEMENT: usize = 256;
 const COPIED_ROWS_MIN: usize = 100;
 
 /// What to do about a row that a checkpoint has, so that no new code can change it.
-const STUCK: &str = "fix the target table so that the job can resume; or run the job from its checkpoint with \
+const STUCK: &str = "a checkpoint already has this row, so a change of the job's code does not remove it. Fix the \
+                     target table so that the job can resume; or run the job from its checkpoint with \
                      rejected = \"skip\" (SQL: 'sink.rejected' = 'skip')";
 
 /// What to do if such a row is appended although its key exists.

@@ -225,8 +225,9 @@ pub fn fit_graph(
             lost.join(", ")
         );
         let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state, which loses \
-             their totals and open windows. If this is a changed SQL query, which derives its own uids, rebuild the \
-             result: run it as a new job, or as a deployment's next generation, that writes to an empty table";
+             their totals and open windows, and the rows that a sink has not committed yet. If this is a changed SQL \
+             query, which derives its own uids, rebuild the result: run it as a new job, or as a deployment's next \
+             generation, that writes to an empty table";
         let failure = Failure::new(FailureKind::InvalidApplication, message)
             .with_remedy(remedy)
             .recommending(RemedyCode::AllowNonRestoredState);

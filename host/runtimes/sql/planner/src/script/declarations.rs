@@ -57,7 +57,10 @@ impl Catalog {
         }
 
         if table.columns.is_empty() {
-            return name.at.fail(NO_COLUMNS);
+            return name.at.fail(format!(
+                "{NO_COLUMNS}. A project or deployment cannot infer them, but SHOW CREATE TABLE in `millrace sql` prints \
+                 the inferred ones"
+            ));
         }
         Binder::new(self).scan(name.at, &table, &Vec::new())?;
 
