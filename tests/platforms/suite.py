@@ -105,9 +105,9 @@ class Api:
         """Returns an answer as soon as the cluster gives one."""
         return json.loads(until(path, lambda: self.text(path)))
 
-    def millrace(self, arguments: str) -> str:
+    def millrace(self, arguments: str, binary: str = "millrace") -> str:
         authority = {"MILLRACE_CERTIFICATE_AUTHORITY": "certs/rest/ca.crt"} if self.tls else {}
-        return sh(f"millrace {arguments}", MILLRACE_JOBMANAGER=self.url, MILLRACE_TOKEN=self.token, **authority)
+        return sh(f"{binary} {arguments}", MILLRACE_JOBMANAGER=self.url, MILLRACE_TOKEN=self.token, **authority)
 
     def newest_job(self) -> "Job":
         return Job(self, max(self.get("/jobs/overview")["jobs"], key=lambda job: job["start-time"])["jid"])
