@@ -15,7 +15,7 @@ class Rolling:
     def __init__(self) -> None:
         self.cluster = Cluster(task_managers=3, slots=4, options={})
         self.cluster.start(RELEASED)
-        self.cluster.admin.millrace("runtimes install", RELEASED)
+        self.cluster.admin.millrace("runtimes install python", RELEASED)
         self.jobs = [Counting(self.cluster.tenant(language), build(language, RELEASED), 2) for language in ("sql", "python")]
         self.jobs.append(Counting(self.cluster.tenant("program"), build_program(), 2, flags=PROGRAM_FLAGS))
 
@@ -54,7 +54,7 @@ def upgrade(rolling: Rolling) -> None:
     with rolling.undisturbed():
         rolling.replace(rolling.cluster.machines, CURRENT)
         suite.until("the newest version", speaks_newest)
-        rolling.cluster.admin.millrace("runtimes install", CURRENT)
+        rolling.cluster.admin.millrace("runtimes install python", CURRENT)
 
 
 def end(rolling: Rolling) -> None:
