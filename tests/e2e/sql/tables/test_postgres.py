@@ -3,6 +3,7 @@
 import json
 import random
 import zipfile
+from pathlib import Path
 
 import pytest
 from clients import BINARY, Postgres, Sql, table
@@ -114,13 +115,13 @@ def test_a_new_generation_and_a_removal_warn_about_the_slots_that_they_leave(sql
     with zipfile.ZipFile(sql.folder / "changes.mrb", "w") as bundle:
         bundle.writestr("millrace.toml", manifest)
 
-    def warnings_of(*arguments) -> str:
+    def warnings_of(*arguments: str | Path) -> str:
         return " ".join(json.loads(run(BINARY, *arguments, "-m", sql.address, "--json"))["warnings"])
 
     def slots() -> set[str]:
         return set(psql(url, "SELECT slot_name FROM pg_replication_slots WHERE database = current_database()"))
 
-    deploy = ["deploy", "left-behind", sql.folder / "changes.mrb"]
+    deploy: list[str | Path] = ["deploy", "left-behind", sql.folder / "changes.mrb"]
     warnings_of(*deploy)
     until(lambda: '"id":1' in sql.rest("streams/left_behind"))
     (first,) = slots()
