@@ -195,7 +195,7 @@ def record_us(setting: Setting, cluster: Cluster, language: str, feature: Featur
 
 def print_table(setting: Setting, languages: list[str], names: list[str]) -> None:
     """Measures some features, and with `--against` the other release in turn."""
-    show("a record", "µs", "least, most", *(["the other release", "speed-up"] if setting.earlier else []))
+    show("a record", "µs", "least, most", *(["other release", "speed-up"] if setting.earlier else []))
     settings = [setting]
     if setting.earlier:
         settings.append(dataclasses.replace(setting, binary=setting.earlier, port=0))
