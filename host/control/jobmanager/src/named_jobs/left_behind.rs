@@ -19,7 +19,7 @@ pub(super) struct Successor<'a> {
 }
 
 impl Successor<'_> {
-    /// Returns whether it goes on using the object of a source, which it finds by that source's state or by its name.
+    /// Returns whether the new version still uses a source's object, by restoring its state or naming the object.
     fn takes_over(&self, uid: &str, object: &ServerObject) -> bool {
         self.graph.sources().any(|(.., node)| {
             let Some(Ok(source)) = node.kind.native_connector().map(millrace_connector_registry::source) else {
