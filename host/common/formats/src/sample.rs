@@ -7,12 +7,14 @@ use serde::{Deserialize, Serialize};
 /// What common programs and data sets write for a missing value.
 pub const NULL_MARKS: [&str; 10] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "\\N", "?", "-"];
 
-/// The beginning of a file, decompressed and decoded.
+/// The beginning and the end of a file, decompressed and decoded.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SampledFile {
     pub path: String,
     /// Whole lines. For JSON, each line is one record.
     pub text: String,
+    /// The last whole lines of a CSV file that is longer than `text`. Empty for a compressed file.
+    pub ending: String,
 }
 
 /// Returns distinct names for the fields of a CSV header. An empty field is named after its position, as in `column0`,

@@ -83,6 +83,15 @@ def test_a_doubtful_guess_gives_a_warning_in_a_script_that_only_declares(sql: Sq
     assert "'csv.fields.weight.number-units' = 'kg'" in done.stderr
 
 
+@pytest.mark.parametrize(("encoding", "line_end"), [("utf-8", "\n"), ("utf-8", "\r"), ("utf-16", "\r\n")])
+def test_a_total_at_the_end_of_a_large_file_gives_a_warning(sql: Sql, encoding: str, line_end: str) -> None:
+    lines = ["item,price", *[f"{'tea' * 100},2"] * 10_000, "Total,20000", ""]
+    (sql.folder / "in").write_bytes(line_end.join(lines).encode(encoding))
+    script = declared(f"connector=filesystem path={sql.folder}/in format=csv")
+    done = subprocess.run([BINARY, "sql", "-m", sql.address], input=script, capture_output=True, text=True, check=True)
+    assert "'csv.skip-prefix' = 'Total,'" in done.stderr
+
+
 def test_inferred_microseconds_can_be_event_time(sql: Sql) -> None:
     (sql.folder / "in").write_text('{"sent": "2026-03-01T10:00:05.123456+00:00"}\n')
     events = table("t", "WATERMARK FOR sent AS sent", "connector=filesystem path=in format=json")

@@ -1,6 +1,8 @@
-//! Reads the beginnings of some CSV or JSON files, from which SQL infers their columns. All functions block.
+//! Reads the beginnings of some CSV or JSON files, from which SQL infers their columns. It also reads the end of a CSV
+//! file, because a report has its totals there. All functions block.
 
 use std::io::{self, Cursor, Read};
+use std::ops::Range;
 use std::path::Path;
 
 use millrace_connector_api::ConnectorError;
@@ -21,6 +23,9 @@ const SAMPLE_FILES_MAX: usize = 8;
 
 /// Limits what is read of a compressed file that yields little or no text.
 const STORED_BYTES_MAX: u64 = 4 * SAMPLE_BYTES_MAX as u64;
+
+/// How much is read of a file's end. The number is even, so that the read begins at a code unit of UTF-16.
+const ENDING_BYTES: u64 = 16 * 1024;
 
 /// Samples the first file, the last one, and others at even distances between them.
 pub fn read(reading: &Reading, mut files: Vec<Found>) -> Result<Vec<SampledFile>, ConnectorError> {
@@ -50,15 +55,53 @@ pub fn read(reading: &Reading, mut files: Vec<Found>) -> Result<Vec<SampledFile>
                 "has invalid characters; set 'csv.charset' or 'json.charset' to its encoding, such as 'windows-1252'",
             ));
         }
-        sample.push(SampledFile { path: file.path.clone(), text: String::from_utf8_lossy(&text).into_owned() });
+
+        let needs_ending = options.format == FileFormat::Csv && !head.is_whole;
+        let ending = if needs_ending { read_ending(reading, file, head.form)? } else { String::new() };
+        sample.push(SampledFile { path: file.path.clone(), text: String::from_utf8_lossy(&text).into_owned(), ending });
     }
     Ok(sample)
+}
+
+/// Opens a file, of which the caller will read `range`.
+fn open(reading: &Reading, file: &Found, range: Range<u64>) -> Result<Store, ConnectorError> {
+    // A local file may be a log that grows meanwhile, which a piece would report as a lost file.
+    if reading.options.is_local_text() {
+        return Ok(Content::open(&reading.roots.resolve(&file.path)?, &reading.roots)?.0.store);
+    }
+    Ok(Store::Once(reading.piece(file, range)?.0))
+}
+
+/// Returns the last whole lines of a file. A compressed file gives none, since all of it would have to be read.
+fn read_ending(reading: &Reading, file: &Found, form: TextForm) -> Result<String, ConnectorError> {
+    let path = Path::new(&file.path);
+    let codec = reading.options.codec(Codec::of_name(path));
+    if codec != Codec::None {
+        return Ok(String::new());
+    }
+
+    let start = file.bytes.saturating_sub(ENDING_BYTES);
+    let content = Content { store: open(reading, file, start..file.bytes)?, codec, length: file.bytes };
+    let stream = content.stream_from(start).map_err(ConnectorError::io("read", path))?;
+    let mut bytes = Vec::new();
+    is_truncated(decoded(stream, form).read_to_end(&mut bytes)).map_err(ConnectorError::io("read", path))?;
+
+    let text = String::from_utf8_lossy(&bytes);
+    let whole_lines: Vec<_> = text.split(char::from(form.line_end)).skip(1).collect();
+    Ok(whole_lines.join("\n"))
+}
+
+fn decoded(stream: Bytes, form: TextForm) -> Bytes {
+    match form.encoding {
+        Some(encoding) => Box::new(Transcoder::new(stream, encoding)),
+        None => stream,
+    }
 }
 
 /// The beginning of a file's text.
 struct Head {
     text: Vec<u8>,
-    line_end: u8,
+    form: TextForm,
     /// Whether the file has no further text.
     is_whole: bool,
 }
@@ -67,12 +110,7 @@ impl Head {
     fn read(reading: &Reading, file: &Found, bytes_max: usize) -> Result<Self, ConnectorError> {
         let path = Path::new(&file.path);
         let options = &reading.options;
-        // A local file may be a log that grows meanwhile, which a piece would report as a lost file.
-        let store = if options.is_local_text() {
-            Content::open(&reading.roots.resolve(&file.path)?, &reading.roots)?.0.store
-        } else {
-            Store::Once(reading.piece(file, 0..bytes_max as u64)?.0)
-        };
+        let store = open(reading, file, 0..bytes_max as u64)?;
         let codec = options.codec(Codec::of_name(path));
         let content = Content { store, codec, length: file.bytes.min(STORED_BYTES_MAX) };
 
@@ -81,22 +119,20 @@ impl Head {
         let mut form = TextForm::of_head(&bytes, options.encoding());
         check_is_text(path, &bytes[..bytes.len().min(HEAD_BYTES)], form.encoding)?;
 
-        let mut decoded: Bytes = Box::new(Cursor::new(bytes.split_off(form.begin as usize)));
-        if let Some(encoding) = form.encoding {
-            decoded = Box::new(Transcoder::new(decoded, encoding));
-        }
-        let (text, is_all_decoded) = read_up_to(decoded, bytes_max).map_err(ConnectorError::io("read", path))?;
+        let stream = decoded(Box::new(Cursor::new(bytes.split_off(form.begin as usize))), form);
+        let (text, is_all_decoded) = read_up_to(stream, bytes_max).map_err(ConnectorError::io("read", path))?;
 
         let has_quotes = options.format == FileFormat::Csv;
         form.find_line_end(text.as_slice(), has_quotes).map_err(ConnectorError::io("read", path))?;
-        Ok(Self { text, line_end: form.line_end, is_whole: has_ended && is_all_decoded })
+        Ok(Self { text, form, is_whole: has_ended && is_all_decoded })
     }
 
     /// Returns the complete lines, separated by line feeds.
     fn lines(&self) -> Vec<u8> {
-        let length = if self.is_whole { Some(self.text.len()) } else { memchr::memrchr(self.line_end, &self.text) };
+        let line_end = self.form.line_end;
+        let length = if self.is_whole { Some(self.text.len()) } else { memchr::memrchr(line_end, &self.text) };
         let complete = &self.text[..length.unwrap_or(0)];
-        complete.iter().map(|byte| if *byte == self.line_end { b'\n' } else { *byte }).collect()
+        complete.iter().map(|byte| if *byte == line_end { b'\n' } else { *byte }).collect()
     }
 
     /// Returns the complete records, each on one line.
@@ -148,7 +184,7 @@ mod tests {
     use super::*;
 
     fn cut_off(text: &str, line_end: u8) -> Head {
-        Head { text: text.into(), line_end, is_whole: false }
+        Head { text: text.into(), form: TextForm { line_end, ..TextForm::of_head(b"", None) }, is_whole: false }
     }
 
     #[test]

@@ -169,6 +169,11 @@ impl Columns {
             }
         }
 
+        // The ending may begin inside a quoted value, so it has no say in the types.
+        for record in records(draft, &file.ending)?.filter(|record| record.len() == width) {
+            totals.add_after_gap(&record);
+        }
+
         self.has_final_empty_rows |= follows_empty_row;
         if self.doubt_about_total.is_none() {
             self.doubt_about_total = totals.warning(file);

@@ -12,8 +12,10 @@ pub struct Totals {
     label: Option<String>,
     /// The sum of each column's plain numbers.
     sums: Vec<Sum>,
-    /// Whether the latest row has no first value, and a number that is the sum of those above it.
+    /// Whether the latest row has no first value, and a number that is or could be the sum of those above it.
     ends_with_sum: bool,
+    /// Whether any row has had no first value.
+    has_unnamed_row: bool,
 }
 
 #[derive(Default, Clone)]
@@ -33,10 +35,8 @@ impl Sum {
 impl Totals {
     pub fn add(&mut self, row: &[String]) {
         let Some(first) = row.iter().find(|value| !value.is_empty()) else { return };
-        let is_label = LABELS.iter().any(|label| label.eq_ignore_ascii_case(first.trim_end_matches(':')));
-        if is_label && self.label.is_none() {
-            self.label = Some(first.clone());
-        }
+        self.check_label(first);
+        self.has_unnamed_row |= row[0].is_empty();
 
         self.ends_with_sum = false;
         self.sums.resize(self.sums.len().max(row.len()), Sum::default());
@@ -45,6 +45,23 @@ impl Totals {
             self.ends_with_sum |= row[0].is_empty() && sum.equals(number);
             sum.value += number;
             sum.terms += 1;
+        }
+    }
+
+    /// Adds a row from the end of a file whose middle has not been read, so that the sums are unknown.
+    pub fn add_after_gap(&mut self, row: &[String]) {
+        let Some(first) = row.iter().find(|value| !value.is_empty()) else { return };
+        self.check_label(first);
+
+        let is_first_unnamed_row = row[0].is_empty() && !self.has_unnamed_row;
+        self.ends_with_sum = is_first_unnamed_row && row.iter().any(|value| value.parse::<f64>().is_ok());
+        self.has_unnamed_row |= row[0].is_empty();
+    }
+
+    fn check_label(&mut self, value: &str) {
+        let is_label = LABELS.iter().any(|label| label.eq_ignore_ascii_case(value.trim_end_matches(':')));
+        if is_label && self.label.is_none() {
+            self.label = Some(value.to_owned());
         }
     }
 
@@ -62,7 +79,7 @@ impl Totals {
             "a line of \"{path}\" has the label {}, and is read as a row; if it sums up others, leave it out with WHERE",
             shown(label)
         );
-        if let Some(prefix) = file.text.lines().find_map(|line| prefix_of(line, label)) {
+        if let Some(prefix) = file.text.lines().chain(file.ending.lines()).find_map(|line| prefix_of(line, label)) {
             warning += &format!(", or set 'csv.skip-prefix' = '{prefix}'");
         }
         Some(warning)

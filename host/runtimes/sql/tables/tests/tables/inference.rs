@@ -5,11 +5,13 @@ use millrace_formats::sample::SampledFile;
 use crate::harness::table;
 
 /// Returns the schema, the added options and the warnings, or the error. In `files`, `~` ends a line, `&` ends a file, and
-/// `@` begins a file that a sink has written.
+/// `@` begins a file that a sink has written. `…` stands for the middle of a file, which is not sampled.
 fn infer(format: &str, options: &str, files: &str) -> String {
     let file = |(number, text): (usize, &str)| {
         let name = if text.starts_with('@') { "part" } else { "in" };
-        SampledFile { path: format!("/{name}-{number}"), text: text.trim_start_matches('@').replace('~', "\n") }
+        let lines = text.trim_start_matches('@').replace('~', "\n");
+        let (text, ending) = lines.split_once('…').unwrap_or((&lines, ""));
+        SampledFile { path: format!("/{name}-{number}"), text: text.to_owned(), ending: ending.to_owned() }
     };
     let sample: Vec<_> = files.split('&').enumerate().map(file).collect();
     let declared = table(&[], &format!("connector=filesystem path=/in format={format} {options}"));
@@ -119,6 +121,11 @@ fn a_file_is_read_as_it_was_meant_or_gives_a_warning() {
         item,price~Total Recall,2~milk,3~Total,5 WITH csv.skip-prefix=Total, => no warning
         id,item,price~1,tea,2~,Total,2~,Average,2 => 'csv.skip-prefix' = ',Total,'
         item,price~tea,2~milk,3~,5 => could be a total
+        item,price~tea,2~milk,3…jam,4~Total,900 => has the label 'Total' AND 'csv.skip-prefix' = 'Total,'
+        item,price~tea,2~milk,3…jam,4~Total,900 WITH csv.skip-prefix=Total, => no warning
+        item,price~tea,2~milk,3…jam,4~,900 => could be a total
+        item,price~tea,2~,3~milk,3…jam,4~,900 => no warning
+        item,price~tea,2~milk,3…jam,cheap => (item STRING, price BIGINT) AND no warning
         item,price~tea,2~milk,3~,4 => no warning
         "#,
     );
