@@ -6,6 +6,7 @@ mod planned;
 mod setup;
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -219,19 +220,40 @@ async fn a_member_that_requires_tokens_forwards_nothing_to_a_leader_that_does_no
     .await
 }
 
-/// `millrace standalone` is a group of one JobManager, so a larger group's first member can start on its data folder.
 #[tokio::test]
-async fn what_one_process_began_goes_on_when_its_machine_is_gone() -> Result<()> {
+async fn a_standalone_cluster_grows_and_outlives_its_first_machine() -> Result<()> {
+    grow_and_lose_the_first_machine(StoredState::InMetadata).await
+}
+
+#[tokio::test]
+async fn a_standalone_cluster_with_state_files_grows_after_they_are_copied() -> Result<()> {
+    grow_and_lose_the_first_machine(StoredState::InFiles).await
+}
+
+#[derive(PartialEq)]
+enum StoredState {
+    InMetadata,
+    InFiles,
+}
+
+/// `millrace standalone` is a group of one JobManager, so a larger group's first member can start on its data folder.
+async fn grow_and_lose_the_first_machine(state: StoredState) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("job-manager-1");
     let own = ["standalone", "--listen", "127.0.0.1:0", "--slots", "4", "--data-dir", data.to_str().context("a path")?];
-    let arguments: Vec<String> = own.iter().chain(&OPTIONS).map(ToString::to_string).collect();
+    let mut arguments: Vec<String> = own.iter().chain(&OPTIONS).map(ToString::to_string).collect();
+    let inline_max = if state == StoredState::InFiles { "0" } else { "1mb" };
+    arguments.push(format!("-Dexecution.checkpointing.data-inline-threshold={inline_max}"));
     let mut alone = Process::start(folder.path(), "standalone", &arguments)?;
     let jobs = Jobs::at(&alone.announced("http://")?)?;
     let query = run(&jobs, folder.path(), "q5").await?;
     query.wait_for_checkpoints(&jobs, 2).await?;
     query.still_runs(&jobs).await?;
     alone.terminate()?;
+    if state == StoredState::InFiles {
+        let copied = Command::new("cp").arg("-R").arg(data.join("checkpoints")).arg(folder.path()).status()?;
+        assert!(copied.success());
+    }
 
     // The resumed job may take slots at any time, so the test cannot wait for all slots to be free.
     let mut cluster = Processes::start_group(folder.path(), 1, 0, 2, &OPTIONS).await?;

@@ -103,7 +103,7 @@ pub struct JobSpec {
     /// Attempt numbers of each vertex's tasks that the metadata store last recorded.
     pub recorded_attempts: Vec<u32>,
     pub submitted_at: Timestamp,
-    /// Options for taking over tasks that an earlier leader deployed; `None`: there are no such tasks.
+    /// Options for taking over tasks that an earlier leader deployed; `None`: any such tasks are stopped.
     pub adoption: Option<AdoptionOptions>,
     /// Takeovers of the job by earlier leaders, the newest last.
     pub takeovers: Vec<Takeover>,

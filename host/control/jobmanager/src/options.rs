@@ -50,6 +50,8 @@ pub struct JobManagerOptions {
     pub checkpoint_dir: StorageLocation,
     /// Where the members of a group leave their notes in that folder, if it may have a mount of its own.
     pub checkpoint_landmark: Option<BlobStore>,
+    /// The default of `checkpoint_dir` without shared storage, which lies in this process's data directory.
+    pub private_checkpoint_dir: Option<StorageLocation>,
     /// Folders that running jobs still use, because they started before `checkpoint_dir` was changed.
     pub former_checkpoint_dirs: Arc<Mutex<Vec<StorageLocation>>>,
     /// The mounts of the configured folders.
@@ -330,6 +332,7 @@ impl Default for JobManagerOptions {
             storage: StorageAccess::default(),
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
             checkpoint_landmark: None,
+            private_checkpoint_dir: None,
             former_checkpoint_dirs: Arc::default(),
             mount_points: None,
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),

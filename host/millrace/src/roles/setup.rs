@@ -197,6 +197,7 @@ pub(crate) fn job_manager_options(
     policy: AccessPolicy,
 ) -> Result<JobManagerOptions> {
     let shared = configuration.location(config::HA_STORAGE_DIR)?;
+    let private_checkpoint_dir = StorageLocation::Local(data_dir.join("checkpoints"));
     let mut options = JobManagerOptions {
         admin_token: configuration.admin_token()?,
         has_credentials: configuration.has_credentials()?,
@@ -209,8 +210,9 @@ pub(crate) fn job_manager_options(
         storage,
         checkpoint_dir: match configuration.location(config::CHECKPOINT_DIR)? {
             Some(stated) => stated,
-            None => shared.unwrap_or_else(|| StorageLocation::Local(data_dir.to_owned())).join("checkpoints"),
+            None => shared.map_or_else(|| private_checkpoint_dir.clone(), |shared| shared.join("checkpoints")),
         },
+        private_checkpoint_dir: Some(private_checkpoint_dir),
         savepoint_dir: configuration.location(config::SAVEPOINT_DIR)?,
         inline_bytes_max: inline_bytes(configuration.text(config::INLINE_MAX)).map_err(Error::msg)?,
         state_backend: state_backend(configuration.text(config::STATE_BACKEND)).map_err(Error::msg)?,

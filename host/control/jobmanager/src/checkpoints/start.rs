@@ -28,14 +28,21 @@ pub(crate) async fn checkpoint_folder(
     Ok(parent.join(&job.to_string()))
 }
 
-/// Returns the folder for the checkpoints of a job that has run before. A job keeps its folder when the cluster's option
-/// changes, because its checkpoints refer to files there, and so do the tasks that a new leader adopts.
+/// The folder for the checkpoints of a job that has run before.
+pub(crate) struct ResumedFolder {
+    pub(crate) location: StorageLocation,
+    /// Whether the job had another folder so far. Tasks that have survived still write there, and must not be adopted.
+    pub(crate) has_moved: bool,
+}
+
+/// Chooses the folder for a job that has run before. A job keeps its folder when the cluster's option changes, because
+/// its checkpoints refer to files there, and because the next leader may still have the old option.
 pub(crate) async fn resumed_checkpoint_folder(
     options: &JobManagerOptions,
     settings: &RunSettings,
     tenant: &TenantId,
     record: &JobRecord,
-) -> Result<StorageLocation, DispatcherError> {
+) -> Result<ResumedFolder, DispatcherError> {
     let job = record.submission.id;
     let configured = checkpoint_folder(options, settings, (tenant, job)).await?;
 
@@ -43,17 +50,23 @@ pub(crate) async fn resumed_checkpoint_folder(
     let mut retained =
         record.checkpoints.iter().rev().filter_map(|pointer| StorageLocation::parse(&pointer.folder).ok());
     let Some(newest) = retained.find(|folder| folder.parent().name() == Some(&job.to_string())) else {
-        return Ok(configured);
+        return Ok(ResumedFolder { location: configured, has_moved: false });
     };
     let own = newest.parent();
     if own == configured || settings.checkpoint_dir().is_some() {
-        return Ok(configured);
+        return Ok(ResumedFolder { location: configured, has_moved: false });
+    }
+
+    // When a cluster grows beyond one machine, the others cannot reach this one's data directory.
+    let is_private = options.private_checkpoint_dir.as_ref().is_some_and(|private| own.is_within(private));
+    if is_private && has_only_inline_state(&options.storage, record).await {
+        return Ok(ResumedFolder { location: configured, has_moved: true });
     }
 
     // The operator may have copied the files to the new directory.
     let copy = configured.join(newest.name().unwrap_or_default());
     if checkpoint_files::read_foreign(&options.storage, &copy).await.is_ok() {
-        return Ok(configured);
+        return Ok(ResumedFolder { location: configured, has_moved: true });
     }
 
     tracing::warn!(%job, folder = %own, "a job keeps its former checkpoint directory until it is paused and resumed");
@@ -61,7 +74,13 @@ pub(crate) async fn resumed_checkpoint_folder(
     if !former.contains(&own.parent()) {
         former.push(own.parent());
     }
-    Ok(own)
+    Ok(ResumedFolder { location: own, has_moved: false })
+}
+
+/// Returns whether a job's checkpoints can be read, and refer to no files in its folder.
+async fn has_only_inline_state(storage: &StorageAccess, record: &JobRecord) -> bool {
+    let Ok((checkpoints, _)) = retained(storage, record).await else { return false };
+    checkpoints.iter().all(|stored| stored.checkpoint.files().next().is_none())
 }
 
 /// Reads the savepoint or retained checkpoint that a client named.

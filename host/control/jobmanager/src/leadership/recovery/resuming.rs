@@ -13,7 +13,7 @@ use millrace_types::{BundleId, Failure, FailureKind, JobStatus, TenantId};
 use tokio::sync::OnceCell;
 
 use crate::checkpoints::source_starts::SourceStarts;
-use crate::checkpoints::start;
+use crate::checkpoints::start::{self, ResumedFolder};
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::job_spec::{JobInputs, job_spec};
@@ -146,7 +146,8 @@ async fn spec_of(
         )
     };
     let settings = RunSettings::parse(&submission.settings).map_err(unusable)?;
-    let folder = start::resumed_checkpoint_folder(options, &settings, tenant, record).await.map_err(unusable)?;
+    let ResumedFolder { location: folder, has_moved } =
+        start::resumed_checkpoint_folder(options, &settings, tenant, record).await.map_err(unusable)?;
     let (restored, lost) = start::retained(&options.storage, record).await?;
     let start_from = match start::start_from(options, tenant, &settings).await {
         Err(DispatcherError::Unavailable(reason)) if restored.is_empty() => {
@@ -169,6 +170,10 @@ async fn spec_of(
     }
     let inputs = JobInputs { graph, components, folder: folder.clone(), start_from, restored, lost };
     let mut spec = job_spec(options, &resumer.records, (tenant, record), inputs).map_err(unusable)?;
+    if has_moved {
+        spec.adoption = None;
+    }
+
     let starts = match starts_of(resumer, &spec, &folder).await {
         // As with the savepoint, the job needs these only until it has a checkpoint of its own.
         Err(failure) if !spec.restored.is_empty() => {
