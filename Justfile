@@ -111,6 +111,10 @@ test *NAME: compile (_bundles "target/debug/millrace" quick_examples)
 test-integration *NAME: bundles
     cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers integration)" "$@"
 
+# Run the quarter of the integration tier that tests the engine itself. CI falls back to it on a slow machine.
+test-essential *NAME: bundles
+    cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers essential)" "$@"
+
 # Run the tests of any tier that nextest's arguments select, without rebuilding the bundles.
 retest *ARGS: compile
     cargo nextest run {{nextest_build}} "$@"

@@ -2,6 +2,7 @@
 
 mod build_cache;
 mod check;
+mod ci;
 mod install;
 mod layers;
 mod limits;
