@@ -158,6 +158,15 @@ impl Later {
         Ok(())
     }
 
+    /// The cluster keeps the release's protocol for `cluster.version.raise-delay`, and rejects newer features meanwhile.
+    async fn switches_to_the_newest_protocol(&self) -> Result<()> {
+        wait::until("the newest protocol version", async || {
+            let group = self.jobs.client.members().await?;
+            Ok((group.cluster_version == group.newest_version).then_some(()))
+        })
+        .await
+    }
+
     async fn knows_the_tenant(&self) -> Result<()> {
         let (_, tenants) = self.jobs.client.raw(Method::GET, "/tenants", None).await?;
         ensure!(tenants.contains("\"acme\"") && tenants.contains("\"jobs\":7"), "{tenants}");
@@ -345,6 +354,7 @@ async fn with_cluster(release: &Release, check: impl AsyncFnOnce(&Later) -> Resu
 async fn opens_stored_data(release: Release) -> Result<()> {
     let check = async |later: &Later| {
         later.resumes_from_savepoints(release.queries).await?;
+        later.switches_to_the_newest_protocol().await?;
         if release.has_tenant_and_programs {
             later.knows_the_tenant().await?;
             later.resumes_programs().await?;
