@@ -111,7 +111,7 @@ test *NAME: compile (_bundles "target/debug/millrace" quick_examples)
 test-integration *NAME: bundles
     cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers integration)" "$@"
 
-# Run the quarter of the integration tier that tests the engine itself. CI falls back to it on a slow machine.
+# Run only the integration tests of the engine and of stored data. CI falls back to these on a slow machine.
 test-essential *NAME: bundles
     cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers essential)" "$@"
 
