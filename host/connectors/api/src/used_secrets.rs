@@ -5,6 +5,7 @@
 //! the secrets of others.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -27,6 +28,9 @@ const DISTINCT_BYTES_MIN: usize = 6;
 
 /// Number of backslashes before a character that was escaped four times.
 const BACKSLASHES_MAX: usize = 16;
+
+/// Number of ways to read a text's escapes that are followed at once. Only a long run of repeated escapes has more than two.
+const READINGS_MAX: usize = 16;
 
 /// Length of `&#x10FFFF;`.
 const ENTITY_BYTES_MAX: usize = 10;
@@ -209,48 +213,78 @@ fn parts_of_url(text: &str) -> Vec<&str> {
     password.into_iter().chain([path, query]).chain(segments).chain(values).collect()
 }
 
-/// Returns the length of a character at the start of a text, where it may be escaped as in a URL, JSON or HTML.
-fn length_of(wanted: char, text: &str) -> Option<usize> {
+/// Returns the lengths that a character can have at the start of a text, where it may be escaped as in a URL, JSON or HTML.
+///
+/// There can be more than one: `%25` is either an escaped `%`, or a plain `%` that is followed by two digits.
+fn lengths_of(wanted: char, text: &str) -> impl Iterator<Item = usize> {
     let after_escape = |text: &'_ str, mark: char, digits: usize, unit: u16| {
         let found = text.strip_prefix(mark)?.get(..digits)?;
         (u16::from_str_radix(found, 16) == Ok(unit)).then_some(1 + digits)
     };
     // Each time that a message is quoted, it gains backslashes.
     let backslashes = |at: usize| text[at..].bytes().take(BACKSLASHES_MAX).take_while(|byte| *byte == b'\\').count();
-    let in_url = |at: usize, byte: u8| Some(at + after_escape(&text[at..], '%', 2, byte.into())?);
-    let in_json = |at: usize, unit: &u16| {
+    let after_url_escape = |at: usize, byte: u8| Some(at + after_escape(&text[at..], '%', 2, byte.into())?);
+    let after_json_escape = |at: usize, unit: &u16| {
         let at = at + backslashes(at);
         Some(at + after_escape(&text[at..], 'u', 4, *unit)?)
     };
-    let escaped = wanted.encode_utf8(&mut [0; 4]).bytes().try_fold(0, in_url);
-    let escaped = escaped.or_else(|| wanted.encode_utf16(&mut [0; 2]).iter().try_fold(0, in_json));
-    escaped.or_else(|| length_in_html(wanted, text)).or_else(|| match (wanted, text[backslashes(0)..].chars().next()) {
+
+    let in_url = wanted.encode_utf8(&mut [0; 4]).bytes().try_fold(0, after_url_escape);
+    let in_json = wanted.encode_utf16(&mut [0; 2]).iter().try_fold(0, after_json_escape);
+    let plain = match (wanted, text[backslashes(0)..].chars().next()) {
         ('\\', _) => Some(backslashes(0)),
         (' ', Some('+')) | ('\n', Some('n')) | ('\r', Some('r')) | ('\t', Some('t')) => Some(backslashes(0) + 1),
         (_, found) => (found == Some(wanted)).then(|| backslashes(0) + wanted.len_utf8()),
-    })
+    };
+    [in_url, in_json, length_in_html(wanted, text), plain].into_iter().flatten()
+}
+
+/// The longest beginning of a spelling that a text starts with. The two lengths differ if the text has escapes.
+struct Quotation {
+    spelling_bytes: usize,
+    text_bytes: usize,
+}
+
+impl Quotation {
+    fn at_start_of(text: &str, spelling: &str) -> Self {
+        // Only later characters show whether something was an escape, so every reading of the text is followed until it
+        // stops matching. These are the places where the readings have arrived, the farthest first.
+        let mut ends = vec![0];
+        let mut next_ends = Vec::new();
+        let mut spelling_bytes = 0;
+
+        for wanted in spelling.chars() {
+            for end in &ends {
+                next_ends.extend(lengths_of(wanted, &text[*end..]).map(|length| end + length));
+            }
+            if next_ends.is_empty() {
+                break;
+            }
+
+            next_ends.sort_unstable_by_key(|end| Reverse(*end));
+            next_ends.dedup();
+            ends.clear();
+            ends.extend(next_ends.drain(..).take(READINGS_MAX));
+            spelling_bytes += wanted.len_utf8();
+        }
+        Self { spelling_bytes, text_bytes: ends[0] }
+    }
 }
 
 /// Returns the start and end of each place in a text that has a spelling, or a long beginning of it.
 fn places<'a>(text: &'a str, spelling: &'a str) -> impl Iterator<Item = (usize, usize)> + 'a {
     let first = spelling.chars().next();
-    text.match_indices(move |found| Some(found) == first || matches!(found, '%' | '\\' | '&')).filter_map(
-        move |(start, _)| {
-            let (mut end, mut matched) = (start, 0);
-            for wanted in spelling.chars() {
-                let Some(length) = length_of(wanted, &text[end..]) else { break };
-                (end, matched) = (end + length, matched + wanted.len_utf8());
-            }
-            // A secret with `%25` in it reads otherwise when it is taken for an escape.
-            if text[start..].starts_with(spelling) && matched < spelling.len() {
-                (end, matched) = (start + spelling.len(), spelling.len());
-            }
-            let is_in_word =
-                text[..start].ends_with(char::is_alphanumeric) || text[end..].starts_with(char::is_alphanumeric);
-            let is_secret = end > start && matched >= spelling.len().min(BEGINNING_BYTES);
-            (is_secret && (spelling.len() >= DISTINCT_BYTES_MIN || !is_in_word)).then_some((start, end))
-        },
-    )
+    let starts = text.match_indices(move |found| Some(found) == first || matches!(found, '%' | '\\' | '&'));
+
+    starts.filter_map(move |(start, _)| {
+        let quotation = Quotation::at_start_of(&text[start..], spelling);
+        let end = start + quotation.text_bytes;
+
+        let is_in_word =
+            text[..start].ends_with(char::is_alphanumeric) || text[end..].starts_with(char::is_alphanumeric);
+        let is_secret = end > start && quotation.spelling_bytes >= spelling.len().min(BEGINNING_BYTES);
+        (is_secret && (spelling.len() >= DISTINCT_BYTES_MIN || !is_in_word)).then_some((start, end))
+    })
 }
 
 #[cfg(test)]
@@ -288,6 +322,19 @@ mod tests {
     }
 
     #[test]
+    fn a_secret_with_text_that_looks_like_an_escape_is_hidden_when_other_characters_are_escaped() {
+        for (secret, quoted) in [
+            ("AAA%25€0€AAA", r"AAA%25\u20ac0\u20acAAA"),
+            ("long-beginning-%25/tail", r"long-beginning-%25\/tail"),
+            ("a&amp;b\"c-tail", r#"a&amp;b\"c-tail"#),
+            ("menu0075<tail", "menu0075&lt;tail"),
+            ("AAA%25/tail", "AAA%2525%2Ftail"),
+        ] {
+            assert_eq!(hidden(secret, &format!("bad key {quoted}.")), "bad key [secret].");
+        }
+    }
+
+    #[test]
     fn a_server_that_quotes_a_part_of_a_secret_url_does_not_show_it() {
         let url = "https://bot:Pass-word@hooks.example/services/T01/Key42xyz?token=qwertzui&sig=a%2Bb%2Fc%3D";
         for quoted in
@@ -321,9 +368,12 @@ mod tests {
         assert!(!used.has_environment_secret(b"token-7"));
     }
 
+    /// Secrets with any characters. Some of their parts look like escapes, which random characters would rarely do.
+    const SECRETS: &str = r"[A-Z]{3}([ -~äß€]{3}|%25|%5c|&amp;|&#38;|u0075|\\u005c){2,13}[A-Z]{3}";
+
     proptest! {
         #[test]
-        fn a_url_may_escape_any_of_the_characters(parts in prop::collection::vec(("[!-$&-~ äß€]", any::<bool>()), 1..30)) {
+        fn a_url_may_escape_any_of_the_characters(parts in prop::collection::vec(("[ -~äß€]|%25|&amp;", any::<bool>()), 1..30)) {
             let secret = format!("K{}Y", String::from_iter(parts.iter().map(|(part, _)| part.as_str())));
             let escape = |part: &String| part.bytes().map(|byte| format!("%{byte:02x}")).collect();
             let quoted = parts.iter().map(|(part, is_escaped)| if *is_escaped { escape(part) } else { part.clone() });
@@ -331,7 +381,7 @@ mod tests {
         }
 
         #[test]
-        fn no_quotation_shows_a_secret(secret in "[A-Z]{3}[ -~äß€]{6,40}[A-Z]{3}", user in "[a-z]{0,9}", around in "[a-zé ]{0,9}") {
+        fn no_quotation_shows_a_secret(secret in SECRETS, user in "[a-z]{0,9}", around in "[a-zé ]{0,9}") {
             let json = serde_json::json!({ "key": secret }).to_string();
             prop_assert_eq!(hidden(&secret, &json), r#"{"key":"[secret]"}"#);
             // Some servers escape more than they must, and a connector quotes their answer.
