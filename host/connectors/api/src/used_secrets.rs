@@ -245,16 +245,25 @@ struct Quotation {
     text_bytes: usize,
 }
 
-impl Quotation {
-    fn at_start_of(text: &str, spelling: &str) -> Self {
-        // Only later characters show whether something was an escape, so every reading of the text is followed until it
-        // stops matching. These are the places where the readings have arrived, the farthest first.
-        let mut ends = vec![0];
-        let mut next_ends = Vec::new();
+/// The ways to read a text. Only later characters show whether something was an escape, so each reading is followed until
+/// it stops matching.
+#[derive(Default)]
+struct Readings {
+    /// Where the readings have arrived in the text, the farthest first.
+    ends: Vec<usize>,
+    /// Where they arrive after one more character.
+    next_ends: Vec<usize>,
+}
+
+impl Readings {
+    fn quotation_at_start_of(&mut self, text: &str, spelling: &str) -> Quotation {
+        let Self { ends, next_ends } = self;
+        ends.clear();
+        ends.push(0);
         let mut spelling_bytes = 0;
 
         for wanted in spelling.chars() {
-            for end in &ends {
+            for end in ends.iter() {
                 next_ends.extend(lengths_of(wanted, &text[*end..]).map(|length| end + length));
             }
             if next_ends.is_empty() {
@@ -267,7 +276,7 @@ impl Quotation {
             ends.extend(next_ends.drain(..).take(READINGS_MAX));
             spelling_bytes += wanted.len_utf8();
         }
-        Self { spelling_bytes, text_bytes: ends[0] }
+        Quotation { spelling_bytes, text_bytes: ends[0] }
     }
 }
 
@@ -276,8 +285,10 @@ fn places<'a>(text: &'a str, spelling: &'a str) -> impl Iterator<Item = (usize, 
     let first = spelling.chars().next();
     let starts = text.match_indices(move |found| Some(found) == first || matches!(found, '%' | '\\' | '&'));
 
+    // A text has many possible starts, so they share the buffers instead of allocating their own.
+    let mut readings = Readings::default();
     starts.filter_map(move |(start, _)| {
-        let quotation = Quotation::at_start_of(&text[start..], spelling);
+        let quotation = readings.quotation_at_start_of(&text[start..], spelling);
         let end = start + quotation.text_bytes;
 
         let is_in_word =
