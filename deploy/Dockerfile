@@ -1,5 +1,5 @@
 # The image for the Helm chart and deploy/kubernetes. Build it from the repository's root:
-#   just package deb && docker build --tag millrace:0.7.0 --file deploy/Dockerfile target/packages
+#   just package deb && docker build --tag millrace:0.8.0 --file deploy/Dockerfile target/packages
 # tests/platforms/image.py carries out these instructions for the tests, and knows no others.
 FROM debian:bookworm-slim
 COPY millrace_*.deb /tmp/

@@ -112,7 +112,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          image: "millrace:0.7.0"
+          image: "millrace:0.8.0"
           imagePullPolicy: IfNotPresent
           resources:
             limits:

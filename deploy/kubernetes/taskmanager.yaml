@@ -97,7 +97,7 @@ spec:
             timeoutSeconds: 5
             # The port is closed between losing a registration and registering again.
             failureThreshold: 30
-          image: "millrace:0.7.0"
+          image: "millrace:0.8.0"
           imagePullPolicy: IfNotPresent
           resources:
             limits:

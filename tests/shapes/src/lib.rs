@@ -18,7 +18,7 @@ use crate::tracer::trace;
 const RECORD: &str = "MILLRACE_RECORD_SHAPES";
 
 /// The newest protocol version of a published release. Its shapes are frozen, as are those of all older versions.
-const NEWEST_RELEASED: u32 = 17;
+const NEWEST_RELEASED: u32 = 18;
 
 type Lines = BTreeSet<String>;
 
