@@ -20,8 +20,8 @@ def add(state: Sequence[int] | None, number: int) -> tuple[int, int]:
 
 
 def describe(result: Sequence[Any]) -> str:
-    (_, remainder), (total, count), window = result
-    return f"window,{remainder},{window.start // WINDOW_MS},{total},{count}"
+    (_, remainder), (total, count), (start, _) = result
+    return f"window,{remainder},{start // WINDOW_MS},{total},{count}"
 
 
 def on_number(number: int, context: KeyedContext) -> None:
