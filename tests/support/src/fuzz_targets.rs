@@ -111,7 +111,7 @@ fn describe_and_run(bytes: &[u8]) {
     let schema = "k INT, s STRING, d DECIMAL(5, 2), ts TIMESTAMP_LTZ(3), a ARRAY<INT>".to_owned();
     let tables = [StoredTable { name: "t".to_owned(), schema, key: vec!["k".to_owned()] }];
     let ask = |request: &Request| read_reply(&millrace_postgres::Engine::new(tables.to_vec()).answer(request, &OneRow));
-    let request = Request { text, process_id: Some(1), prepared_in_zone: Some("UTC".to_owned()), ..Request::default() };
+    let request = Request { text, prepared_in_zone: Some("UTC".to_owned()), ..Request::default() };
     let Ok((described, _)) = ask(&request) else { return };
     let values = vec![parts.next().map(Vec::from); described.parameter_types.len()];
     let arguments =

@@ -23,7 +23,7 @@ export function Loading({ label, lines = 3 }: { label: string; lines?: number })
   );
 }
 
-/** Shows an error. A missing path or object, as on an older server, is shown as unavailable, not as a failure. */
+/** Shows an error. A missing path or object is shown as unavailable, not as a failure. */
 export function Failed({ error, what, retry }: { error: Error; what: string; retry?: (() => unknown) | undefined }) {
   if (error instanceof ApiError && error.isMissing) {
     return <Notice title={`${what}: not available`}>{error.message}</Notice>;

@@ -191,7 +191,7 @@ impl Session {
             is_aborted: transaction.status == Status::Aborted,
             user: user.clone(),
             database: database.clone(),
-            process_id: Some(*process_id),
+            process_id: *process_id,
             snapshot,
         };
 

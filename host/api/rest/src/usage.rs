@@ -253,8 +253,5 @@ async fn quotas(
         limit: tenant.quota(quota),
         used: used.get(&quota).copied(),
     });
-
-    // Clients of release 0.5 cannot read a list with this quota, so it appears only once an admin has set it.
-    let quotas = quotas.into_iter().filter(|row| row.quota != Quota::Requests || row.limit.is_some());
-    Json(QuotaList { quotas: quotas.collect(), grants: shown(&tenant.grants()) })
+    Json(QuotaList { quotas: quotas.into(), grants: shown(&tenant.grants()) })
 }

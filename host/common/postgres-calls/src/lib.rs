@@ -36,18 +36,11 @@ pub struct Request {
     pub is_aborted: bool,
     pub user: String,
     pub database: String,
-    /// What `pg_backend_pid()` returns. The port of release 0.4 sends none.
-    pub process_id: Option<u32>,
+    /// What `pg_backend_pid()` returns.
+    pub process_id: u32,
     /// Set in a transaction whose statements all read the same checkpoints.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<Snapshot>,
-}
-
-impl Request {
-    /// Returns whether the port is of release 0.4, which lacks `COPY`, snapshots and [`Answer::side_effect`].
-    pub fn is_from_old_port(&self) -> bool {
-        self.process_id.is_none()
-    }
 }
 
 /// The checkpoints that the leader holds for a transaction. A session has at most one snapshot at a time.
@@ -101,7 +94,7 @@ pub struct Answer {
     /// Warnings about tables that are not up to date. The leader adds them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notices: Vec<String>,
-    /// The leader's confirmation of [`Request::snapshot`], which release 0.4 ignores.
+    /// The leader's confirmation of [`Request::snapshot`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub used_snapshot: bool,
 }

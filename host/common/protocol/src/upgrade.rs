@@ -93,7 +93,7 @@ pub struct UpgradeAnswer {
     pub id: UpgradeId,
     /// `Ok` if the task is ready, otherwise the reason why it cannot be upgraded.
     pub result: Result<(), Failure>,
-    /// `None` from releases up to 0.4.
+    /// `None` with a refusal.
     #[serde(default)]
     pub samples: Option<TaskSamples>,
 }

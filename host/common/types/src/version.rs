@@ -16,47 +16,22 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct ProtocolVersion(pub u32);
 
+/// Versions below a release's oldest one occur only in stored metadata, whose log is replayed by the rules of its time.
 impl ProtocolVersion {
     /// From this version on, the metadata spares admitted jobs a lowered quota, stops the clocks of suspended tenants,
     /// and knows whether a job has run since its last stop. Members of earlier releases would come to another state.
     pub const SPARES_JOBS: Self = Self(15);
     /// From this version on, tenants have catalogs, and tasks can store tables.
     pub const TABLES: Self = Self(15);
-    /// Materialized tables have their own names on the servers of their sources.
-    pub const OWNED_INPUTS: Self = Self(16);
-    /// From this version on, a checkpoint without changes is not written, and readers report when they have caught up.
-    pub const IDLE_JOBS: Self = Self(16);
-    /// From this version on, the metadata can hold alerts about a mirror's paused tables.
-    pub const MIRROR_ALERTS: Self = Self(16);
     /// From this version on, the metadata has tenants' daily usage, compiler CPU time, failures and request quotas, and a
     /// tenant can be added with its quotas.
     pub const HOSTING: Self = Self(17);
-    /// From this version on, jobs can have environment variables, and secrets in the arguments of WASI programs.
-    pub const JOB_ENVIRONMENT: Self = Self(17);
-    /// From this version on, the leader can ask for the recent input of tasks outside an upgrade.
-    pub const RECENT_INPUT: Self = Self(17);
     /// From this version on, declarations have a history, and also stand for deployments and upgrades at a barrier.
     pub const DEPLOYMENTS: Self = Self(17);
-    /// From this version on, a bundle can use one of the cluster's runtimes instead of its own interpreter.
-    pub const CLUSTER_RUNTIMES: Self = Self(17);
     /// A cluster may have more than 1,000 tenants, and the ended jobs of one tenant can expire separately.
     pub const MANY_TENANTS: Self = Self(17);
-    /// From this version on, Python and JavaScript applications load with their variables and their time of deployment.
-    pub const ENVIRONMENT_WHILE_LOADING: Self = Self(18);
-    /// From this version on, a failure can say that its job was ended on request.
-    pub const ENDS_ON_REQUEST: Self = Self(18);
-    /// From this version on, a deleted bundle can be kept for a deployment that still needs it.
-    pub const HIDDEN_BUNDLES: Self = Self(18);
-    /// From this version on, sinks report output that waits for a checkpoint.
-    pub const PENDING_OUTPUT: Self = Self(18);
-    /// From this version on, a stream can have rules for the requests that append to it.
-    pub const APPEND_RULES: Self = Self(18);
-    /// From this version on, the small objects of a stream are merged into packs.
-    pub const STREAM_PACKS: Self = Self(18);
     /// From this version on, the metadata has tenants' storage writes.
     pub const STORAGE_WRITES: Self = Self(18);
-    /// A TaskManager that can speak this version probes storages and links on request.
-    pub const HEALTH_PROBES: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {
@@ -73,8 +48,8 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
-    /// The versions of this release. Earlier ones were counted for each protocol, and none of them was above 13.
-    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(14), max: ProtocolVersion(18) };
+    /// The versions of this release. The oldest one is the newest of the previous release.
+    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(18), max: ProtocolVersion(18) };
 
     /// Returns the range of the next release that adds a version.
     #[must_use]

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use millrace_graph::SlotSharing;
-use millrace_types::{AttemptId, Failure, JobStatus, ProtocolVersion, Timestamp};
+use millrace_types::{AttemptId, Failure, JobStatus, Timestamp};
 
 use crate::alignment::WatermarkGroups;
 use crate::attempts::AttemptRecord;
@@ -122,11 +122,6 @@ impl JobCore {
                 keeps_checkpoints: false,
             },
         }
-    }
-
-    /// Tells the core the cluster's protocol version. Until then, it does only what every version supports.
-    pub fn set_version(&mut self, version: ProtocolVersion) {
-        self.coordinator.version = version;
     }
 
     /// Handles one input and appends the resulting commands. The job's time never decreases, even if `now` does.

@@ -104,7 +104,7 @@ pub struct Declaration {
     /// What a removal has left behind. Only the request that waits for the removal gets this.
     #[serde(skip)]
     pub removal_warnings: Vec<String>,
-    /// Empty for tables and upgrades, and while a process of release 0.5 might drop it.
+    /// Empty for tables and upgrades.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,
 }

@@ -184,7 +184,7 @@ impl JobCore {
             deployment.settings.watermark_holds.clone_from(&holds[vertex]);
             let task_manager = placement.task_manager(vertex, subtask).clone();
             self.job.subtask_mut(task).task_manager = Some(task_manager.clone());
-            if self.job.is_source(task) && self.coordinator.publishes_early(&self.job) {
+            if self.job.is_source(task) && self.job.publishes_early() {
                 deployment.settings.reports_catching_up = true;
                 self.coordinator.await_backfill(&mut self.job, task);
             }

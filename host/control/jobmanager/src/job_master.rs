@@ -139,7 +139,6 @@ impl JobMaster {
         }
 
         let mut commands = Vec::new();
-        self.core.set_version(self.records.state().version());
         self.core.step(now, input, &mut commands);
         out.extend(commands.into_iter().map(MasterCommand::Core));
         self.turns.follow(&self.core, &self.inbox);

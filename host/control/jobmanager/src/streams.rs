@@ -13,7 +13,7 @@ use futures::{StreamExt, stream};
 use millrace_metadata_core::{StreamRecord, TenantChange};
 use millrace_storage::{StorageLocation, WriteCounter};
 use millrace_streams::{Catalog, MARKER, Owner, Stream, StreamError, absent, deleted};
-use millrace_types::{ProtocolVersion, Quota, StreamId, StreamName, TenantId, Timestamp};
+use millrace_types::{Quota, StreamId, StreamName, TenantId, Timestamp};
 use tokio::sync::OnceCell;
 
 use crate::clock;
@@ -57,10 +57,6 @@ impl Catalog for TenantCatalog {
 
     fn has_lease(&self) -> bool {
         self.gateways.may_act()
-    }
-
-    fn may_merge(&self) -> bool {
-        self.records.state().version() >= ProtocolVersion::STREAM_PACKS
     }
 
     fn write_counter(&self) -> WriteCounter {

@@ -86,10 +86,9 @@ pub enum Command {
         now: Timestamp,
         retention: JobRetention,
         /// These stay, and from now on count as the last to have ended, so that the limits of the history spare them too.
-        /// Only from `ProtocolVersion::TABLES` on.
         #[serde(default, with = "millrace_types::named::only")]
         needed: BTreeSet<JobId>,
-        /// Restricts the command to one tenant. Only from `ProtocolVersion::MANY_TENANTS` on.
+        /// Restricts the command to one tenant.
         #[serde(default, with = "millrace_types::named::only")]
         tenant: Option<TenantId>,
     },
@@ -151,7 +150,6 @@ pub enum Command {
     AddTenant {
         tenant: TenantId,
         at: Timestamp,
-        /// Only from `ProtocolVersion::HOSTING` on.
         #[serde(default, with = "millrace_types::named::only")]
         quotas: BTreeMap<Quota, u64>,
     },
@@ -334,11 +332,9 @@ pub enum TenantChange {
         delivery: Delivery,
         error: Option<String>,
     },
-    /// Is refused unless its revision is the next one. Only from `ProtocolVersion::TABLES` on.
+    /// Is refused unless its revision is the next one.
     SetCatalog(CatalogRecord),
-    /// Only from `ProtocolVersion::HOSTING` on.
     AddFailures(Vec<Arc<FailureRecord>>),
-    /// Only from `ProtocolVersion::APPEND_RULES` on.
     SetAppendRules {
         stream: StreamId,
         rules: AppendRules,

@@ -228,7 +228,7 @@ impl MetadataState {
     }
 
     /// Returns whether all members follow the rules of [`ProtocolVersion::SPARES_JOBS`].
-    pub fn spares_jobs(&self) -> bool {
+    pub(crate) fn spares_jobs(&self) -> bool {
         self.version >= ProtocolVersion::SPARES_JOBS
     }
 

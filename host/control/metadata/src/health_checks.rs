@@ -2,18 +2,11 @@
 //! hand over (`storage_rule.rs`).
 //!
 //! This runs on the metadata store's threads, so it also replaces a leader whose start or work hangs on the storage.
-//!
-//! Invariant: nothing is asked or handed over until the cluster speaks [`ProtocolVersion::HEALTH_PROBES`]. By then, no
-//! member of an earlier release is left.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use millrace_metadata_core::MetadataState;
-use millrace_types::ProtocolVersion;
-use tokio::sync::watch;
 
 use crate::group::Group;
 use crate::handover;
@@ -30,12 +23,9 @@ const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until the runtime ends.
-pub(crate) async fn run(group: Group, voter: Voter, state: watch::Receiver<Arc<MetadataState>>) {
+pub(crate) async fn run(group: Group, voter: Voter) {
     loop {
         tokio::time::sleep(ROUND_PAUSE_MAX.min(voter.timing.election_timeout / 2)).await;
-        if state.borrow().version() < ProtocolVersion::HEALTH_PROBES {
-            continue;
-        }
 
         // A round that began before this member's election may miss the handover that led to it.
         let has_led_before = group.acks.has_lease();

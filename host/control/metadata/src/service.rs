@@ -347,7 +347,7 @@ impl Starting {
         let (proposals, queue) = mpsc::channel(QUEUE_COMMANDS_MAX);
         tokio::spawn(batcher::run(group.clone(), queue));
         tokio::spawn(seeding::run(group.clone(), peers.clone(), blank_members));
-        tokio::spawn(health_checks::run(group.clone(), voter.clone(), state.clone()));
+        tokio::spawn(health_checks::run(group.clone(), voter.clone()));
         tokio::spawn(stepping_down::run(group.clone(), voter.clone()));
         if let (Formation::Bootstrap(list), true) = (options.formation, options.follows_peers) {
             let (group, peers, roster) = (group.clone(), peers.clone(), Arc::clone(&roster));

@@ -28,7 +28,7 @@ const OBJECTS_AT_ONCE: usize = 8;
 /// After this many failures in a row, merging waits for the next request to append to the stream.
 const FAILURES_MAX: u32 = 5;
 
-/// The pause after a failure, and while the cluster has processes that cannot read packs.
+/// The pause after a failure.
 const PAUSE: Duration = Duration::from_secs(10);
 
 /// A pack is deleted only when all of its records have expired. If a block spans more than the retention divided by
@@ -155,15 +155,13 @@ async fn merge_all(stream: Weak<Stream>) {
             return;
         }
 
-        if stream.owner.catalog.may_merge() {
-            let Err(error) = Box::pin(stream.merge_next_block()).await else {
-                failures = 0;
-                continue;
-            };
-            failures += 1;
-            if !matches!(error, StreamError::Gone(_)) {
-                tracing::warn!(stream = %stream.id.name, %error, "the small objects of a stream could not be merged");
-            }
+        let Err(error) = Box::pin(stream.merge_next_block()).await else {
+            failures = 0;
+            continue;
+        };
+        failures += 1;
+        if !matches!(error, StreamError::Gone(_)) {
+            tracing::warn!(stream = %stream.id.name, %error, "the small objects of a stream could not be merged");
         }
 
         drop(stream);

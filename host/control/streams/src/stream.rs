@@ -47,9 +47,6 @@ pub trait Catalog: Send + Sync {
     /// Returns whether no other leader can have been elected.
     fn has_lease(&self) -> bool;
 
-    /// Returns whether every process that may lead the cluster can read packs.
-    fn may_merge(&self) -> bool;
-
     /// Returns the counter for the writes that no request or job has asked for.
     fn write_counter(&self) -> WriteCounter;
 

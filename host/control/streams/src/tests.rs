@@ -26,7 +26,6 @@ use crate::error::StreamError;
 struct Recorded {
     record: Arc<Mutex<StreamRecord>>,
     quota: Option<u64>,
-    may_merge: bool,
     /// Only the leader with the newest number has the lease, unless its number is `None`.
     leader: Option<u64>,
     newest_leader: Arc<AtomicU64>,
@@ -51,10 +50,6 @@ impl Catalog for Recorded {
 
     fn has_lease(&self) -> bool {
         self.leader.is_none_or(|leader| leader == self.newest_leader.load(Ordering::Relaxed))
-    }
-
-    fn may_merge(&self) -> bool {
-        self.may_merge
     }
 
     fn write_counter(&self) -> WriteCounter {
@@ -87,7 +82,7 @@ impl Stored {
         std::fs::write(folder.path().join(MARKER), "\n").unwrap();
         let record = Arc::new(Mutex::new(record));
         let (newest_leader, clock_ms, writes) = Default::default();
-        Self(folder, Recorded { record, quota, may_merge: false, leader: None, newest_leader, clock_ms, writes })
+        Self(folder, Recorded { record, quota, leader: None, newest_leader, clock_ms, writes })
     }
 
     /// Opens the stream as a new leader does.
@@ -100,6 +95,8 @@ impl Stored {
         let stream =
             Stream::new(id, Owner::new(Box::new(catalog)), CheckpointStore::open_local(self.0.path()).unwrap());
         stream.load().await.unwrap();
+        // Nothing merges in the background, so that tests decide when blocks are merged.
+        stream.lock().is_merging = true;
         Arc::new(stream)
     }
 }
@@ -341,10 +338,6 @@ async fn a_new_leader_knows_where_the_answers_to_earlier_requests_begin() {
     for key in keys {
         assert_eq!(successor.answer_start(key.into()).await, start_of(key));
     }
-
-    // Release 0.6 decodes only the head itself.
-    let object = std::fs::read(stored.0.path().join(crate::object::path(0))).unwrap();
-    assert_eq!(postcard::from_bytes::<crate::object::Head>(&object[16..object.len() - 2]).unwrap().keys.len(), 1);
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! `millrace tenant`: manages the tenants of a cluster, their quotas and their grants.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use millrace_client::Client;
 use millrace_client::api::{TenantChange, TenantInfo, TenantList, TenantRemoval};
 use serde_json::json;
@@ -8,17 +8,6 @@ use serde_json::json;
 use crate::cli::{ClusterArgs, Grant, NamedTenant, Tenant, TenantAction};
 use crate::commands::{client, print_done, print_json, usage};
 use crate::progress::{Progress, ago, plural, println_stdout};
-
-async fn find(client: &Client, name: &str) -> Result<TenantInfo> {
-    match client.tenant(name).await {
-        // Clusters of release 0.5 can only list all tenants.
-        Err(error) if error.is_status(404) => {
-            let listed = client.tenants().await?.tenants.into_iter().find(|tenant| tenant.name == name);
-            listed.with_context(|| format!("there is no tenant {name}"))
-        }
-        found => Ok(found?),
-    }
-}
 
 async fn resume(name: &str, resume_jobs: bool, cluster: &ClusterArgs) -> Result<()> {
     let change = TenantChange { suspended: false, resume_jobs };
@@ -37,7 +26,7 @@ async fn resume(name: &str, resume_jobs: bool, cluster: &ClusterArgs) -> Result<
 
 /// Adds grants to a tenant, or removes them.
 async fn change_grants(client: &Client, name: &str, what: Vec<Grant>, allowed: bool) -> Result<()> {
-    let mut grants = find(client, name).await?.grants;
+    let mut grants = client.tenant(name).await?.grants;
     for grant in what {
         let (list, text) = match grant {
             Grant::Http(origin) => (&mut grants.http, origin),
@@ -139,7 +128,7 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
         }
         TenantAction::Usage { name, days, cluster } => return usage::run(name, days, &cluster).await,
         TenantAction::Show(NamedTenant { name, cluster }) => {
-            let tenant = find(&client(&cluster)?, &name).await?;
+            let tenant = client(&cluster)?.tenant(&name).await?;
             return print_done(&cluster, &tenant, &line(&tenant));
         }
         TenantAction::List { cluster } => {

@@ -46,11 +46,7 @@ pub(crate) async fn run(options: Token) -> Result<()> {
                 None => client.revoke_token(&id).await?,
             };
             let done = match answer.revoked.as_slice() {
-                [] if id.is_empty() => {
-                    "No token was revoked. `millrace token list` shows who created each token.".to_owned()
-                }
-                // An older cluster does not list them.
-                [] => format!("The token {id} was revoked."),
+                [] => "No token was revoked. `millrace token list` shows who created each token.".to_owned(),
                 [only] => format!("The token {only} was revoked."),
                 several => format!("The tokens {} were revoked.", several.join(", ")),
             };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use millrace_client::api::UploadQuery;
 use millrace_client::{Client, Uploaded};
@@ -12,7 +12,7 @@ use millrace_jobmanager::BundleUpload;
 use millrace_storage::{Bundle, BundleLimits, Runtime};
 use millrace_types::Warning;
 
-use crate::commands::build::{files, local_runtimes, script};
+use crate::commands::build::{files, script};
 use crate::progress::{Progress, explain_if_slow};
 
 /// Returns the bundle that a cluster would store, except for the binding to a runtime, and warnings about its files.
@@ -71,14 +71,6 @@ pub(super) async fn send(
     progress: &Progress,
 ) -> Result<Uploaded> {
     let name = file_name(path);
-    let is_thin = needs_runtime(&name, &bytes);
-    if is_thin && client.runtimes().await.is_err_and(|error| error.is_status(404)) {
-        bail!("this cluster is too old to supply runtimes: upgrade it, or use `millrace build --self-contained`");
-    }
-
-    // Older clusters reject the query, which matters only for runtimes.
-    let query = if is_thin { query } else { &UploadQuery::default() };
-
     progress.set_step(format!("uploading {} and compiling its new components", path.display()));
     let explain =
         || progress.note("Waiting for the cluster to receive and compile the bundle. It caches the compiled code.");
@@ -88,12 +80,6 @@ pub(super) async fn send(
     uploaded.warnings.extend(local_warnings);
     progress.warnings(&uploaded.warnings);
     Ok(uploaded)
-}
-
-/// Returns whether a file is source or a thin bundle. The upload reports an invalid file.
-fn needs_runtime(file_name: &str, bytes: &Bytes) -> bool {
-    let packed = BundleUpload::new(file_name, bytes.clone()).into_bundle(&BundleLimits::highest());
-    packed.is_ok_and(|(bundle, _)| !local_runtimes::thin_components(&bundle).is_empty())
 }
 
 pub(super) fn file_name(path: &Path) -> String {

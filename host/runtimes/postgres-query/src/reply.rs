@@ -1,6 +1,5 @@
 //! The entry point: parses, binds and executes a request, and encodes the reply.
 
-use millrace_postgres_calls::settings::{DEFAULT_ISOLATION, ISOLATION, is_repeatable};
 use millrace_postgres_calls::{Answer, Arguments, Column, Command, Error, Formats, Request, StoredTable, reply_head};
 
 use crate::bind::binder::{Binder, Parameters, Query};
@@ -136,7 +135,7 @@ fn execute(context: &Context<'_>, rows: &mut Vec<u8>) -> Result<Answer> {
             (Command::Copy { is_binary: options.format == CopyFormat::Binary, rows: 0 }, Some(binder.query(query)?))
         }
         Statement::SetConfig(query) => {
-            context.may_change_setting.set(!request.is_from_old_port());
+            context.may_change_setting.set(true);
             (Command::Select, Some(binder.query(query)?))
         }
         Statement::Query(query, command) => (command.clone(), Some(binder.query(query)?)),
@@ -146,10 +145,6 @@ fn execute(context: &Context<'_>, rows: &mut Vec<u8>) -> Result<Answer> {
             (Command::Show, Some(Query { plan: Plan::unit(), columns: vec![column] }))
         }
     };
-
-    if request.is_from_old_port() {
-        command = for_old_port(command)?;
-    }
 
     if let Some(index) = binder.parameter_types.iter().position(|ty| *ty == Type::Unknown) {
         return fail(
@@ -177,19 +172,6 @@ fn execute(context: &Context<'_>, rows: &mut Vec<u8>) -> Result<Answer> {
 
     let parameter_types = binder.parameter_types.into_iter().map(Type::oid).collect();
     Ok(Answer { command, next, parameter_types, columns, side_effect: context.side_effect.take(), ..Answer::default() })
-}
-
-/// During a rolling upgrade, rejects the commands that the client's JobManager cannot carry out.
-fn for_old_port(command: Command) -> Result<Command> {
-    let is_new = match &command {
-        Command::BeginWithIsolation(level) if !is_repeatable(level) => return Ok(Command::Begin),
-        Command::BeginWithIsolation(_) | Command::Chain { .. } | Command::Copy { .. } => true,
-        Command::Set { name, value: Some(level), .. } if name == ISOLATION || name == DEFAULT_ISOLATION => {
-            is_repeatable(level)
-        }
-        _ => false,
-    };
-    if is_new { unsupported("this statement until all JobManagers are upgraded") } else { Ok(command) }
 }
 
 /// Parses the rest of a script, because PostgreSQL runs none of it if any statement has a syntax error. Other errors

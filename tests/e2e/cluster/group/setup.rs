@@ -8,12 +8,12 @@ use millrace_test_servers::free_address;
 use millrace_tests::process::Process;
 use millrace_tests::processes::Processes;
 use millrace_tests::{repository, wait};
-use reqwest::StatusCode;
+use millrace_types::VersionRange;
 
 use super::OPTIONS;
 
 #[tokio::test]
-async fn a_new_group_has_the_newest_version_as_soon_as_it_is_ready() -> Result<()> {
+async fn a_new_group_takes_the_newest_version_when_its_last_member_starts() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut rest = Vec::new();
     let mut rpc = Vec::new();
@@ -40,22 +40,18 @@ async fn a_new_group_has_the_newest_version_as_soon_as_it_is_ready() -> Result<(
         ];
         Process::start(folder.path(), &name, &arguments)
     };
-    let ready = format!("http://{}/ready", rest[0]);
     let client = Client::new(&rest[0], &ClientOptions::default())?;
 
     // Two members elect a leader, which cannot know the release of the third.
     let _majority = [start(0)?, start(1)?];
     wait::until("a leader", async || Ok(client.overview().await.ok())).await?;
-    let answer = reqwest::get(&ready).await?;
-    assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
-    let group = client.members().await?;
-    assert!(group.cluster_version < group.newest_version, "{group:?}");
+    assert_eq!(client.members().await?.cluster_version, VersionRange::THIS_RELEASE.min.0);
 
     let _last = start(2)?;
-    wait::until("readiness", async || Ok(reqwest::get(&ready).await?.status().is_success().then_some(()))).await?;
-    let group = client.members().await?;
-    assert_eq!(group.cluster_version, group.newest_version);
-    Ok(())
+    wait::until("the newest version", async || {
+        Ok(client.members().await.ok().filter(|group| group.cluster_version == group.newest_version).map(drop))
+    })
+    .await
 }
 
 #[tokio::test]

@@ -47,7 +47,6 @@ impl World {
             assert!(self.ledger.damaged || !is_live, "{:?}", report.failure);
         }
         let mut commands = Vec::new();
-        master.core.set_version(self.metadata.version());
         master.core.step(now, input, &mut commands);
         assert_eq!(master.core.check(), Ok(()));
         if self.scenario.quiet && !self.ledger.upgraded {

@@ -25,12 +25,6 @@ const COLUMNS: TableColumn<QuotaUse>[] = [
   { label: "What it limits", cell: ({ description }) => <span className="dim prose">{description}</span> },
 ];
 
-/** The cluster lists this quota only if it is set, because the command line of release 0.5 cannot read it. */
-function withRequestRate(quotas: QuotaUse[]): QuotaUse[] {
-  if (quotas.some(({ quota }) => quota === "requests")) return quotas;
-  return [...quotas, { quota: "requests", description: "REST requests per second", "is-bytes": false }];
-}
-
 export function QuotasTab({ tenant }: { tenant: string }) {
   const found = usePath<QuotaList>("/quotas", { pollMs: 5_000 });
   const isAdmin = useMay("admin");
@@ -40,7 +34,7 @@ export function QuotasTab({ tenant }: { tenant: string }) {
       {({ quotas, grants }) => (
         <div className="beside">
           <Panel title="Quotas" flush>
-            <Table label="Quotas" columns={COLUMNS} rows={withRequestRate(quotas)} rowKey={({ quota }) => quota}
+            <Table label="Quotas" columns={COLUMNS} rows={quotas} rowKey={({ quota }) => quota}
               actions={isAdmin ? (quota) => <RowButton label="Change" of={quota.quota} onClick={() => setChanging(quota)} /> : undefined} />
           </Panel>
           <Grants tenant={tenant} grants={grants} />

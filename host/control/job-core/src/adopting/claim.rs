@@ -93,7 +93,7 @@ impl JobCore {
         // If a newer checkpoint was unreadable, take one at once: no usable checkpoint has the tasks' recent progress.
         self.coordinator.at_once = self.job.spec.lost.is_some();
         // The old leader may not have published a backfill that had just finished.
-        self.coordinator.at_once |= self.coordinator.publishes_early(&self.job);
+        self.coordinator.at_once |= self.job.publishes_early();
         if self.job.spec.options.commits_cheaply {
             self.coordinator.pace.assume_output();
         }

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use millrace_graph::JobGraph;
 use millrace_protocol::{SnapshotStats, SubtaskSnapshot};
-use millrace_types::{
-    AttemptId, Barrier, CheckpointId, Failure, ProtocolVersion, SnapshotKind, TaskManagerId, Timestamp,
-};
+use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, SnapshotKind, TaskManagerId, Timestamp};
 
 use super::completed::{CompletedCheckpoint, StoredCheckpoint};
 use super::garbage::Garbage;
@@ -181,8 +179,6 @@ pub(crate) struct Coordinator {
     pub abandoned: BTreeSet<CheckpointId>,
     /// Checkpoint that each region's tasks started from.
     pub restored_from: BTreeMap<usize, CheckpointId>,
-    /// The cluster's protocol version.
-    pub version: ProtocolVersion,
     /// Number of consecutive checkpoints, up to the newest, that the running attempts have written with the same state.
     pub equal_copies: u32,
     pub pace: Pace,
@@ -226,7 +222,6 @@ impl Coordinator {
             unlisted: spec.first_attempt > 0,
             abandoned: BTreeSet::new(),
             restored_from: BTreeMap::new(),
-            version: ProtocolVersion::default(),
             equal_copies: 0,
             pace: Pace::default(),
             catching_up: BTreeSet::new(),

@@ -4,19 +4,21 @@
 //! that has been idle. Streams are published when their sink reports output (decision 124).
 
 use millrace_graph::JobVertex;
-use millrace_types::{AttemptId, CheckpointId, ExecutionState, ProtocolVersion};
+use millrace_types::{AttemptId, CheckpointId, ExecutionState};
 
 use super::coordinator::Coordinator;
 use super::view::Backfill;
 use crate::job::Job;
 use crate::task::Task;
 
-impl Coordinator {
+impl Job {
     /// Returns whether the job's source readers should report when they have caught up.
-    pub(crate) fn publishes_early(&self, job: &Job) -> bool {
-        self.version >= ProtocolVersion::IDLE_JOBS && job.spec.graph.vertices.iter().any(JobVertex::keeps_table)
+    pub(crate) fn publishes_early(&self) -> bool {
+        self.spec.graph.vertices.iter().any(JobVertex::keeps_table)
     }
+}
 
+impl Coordinator {
     /// Notes a reader that has yet to catch up.
     pub(crate) fn await_backfill(&mut self, job: &mut Job, reader: Task) {
         self.catching_up.insert(reader);

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use millrace_graph::Partitioning;
 use millrace_protocol::TaskOrder;
-use millrace_types::{
-    Alignment, AttemptId, Barrier, CheckpointId, ExecutionState, ProtocolVersion, SnapshotKind, Timestamp,
-};
+use millrace_types::{Alignment, AttemptId, Barrier, CheckpointId, ExecutionState, SnapshotKind, Timestamp};
 
 use super::coordinator::{Coordinator, Pending, Request, Stage};
 use super::view::{CheckpointStatus, CheckpointView};
@@ -63,11 +61,9 @@ impl Coordinator {
         Some(self.pace.due(job.spec.job, self.triggered_at, interval_ms, shortest_ms)).max(paused)
     }
 
-    /// Sinks of earlier releases do not report their output, and a held savepoint waits for the next checkpoint.
+    /// A held savepoint waits for the next checkpoint.
     fn may_slow_down(&self, job: &Job) -> bool {
-        job.spec.options.is_between_streams
-            && self.version >= ProtocolVersion::PENDING_OUTPUT
-            && self.pending.is_empty()
+        job.spec.options.is_between_streams && self.pending.is_empty()
     }
 
     /// Returns whether all tasks run or have finished, and a checkpoint of them is useful.

@@ -5,7 +5,7 @@
 //! The retained ones may also name output that has been committed since, because committing it again does nothing.
 
 use millrace_protocol::OperatorSnapshot;
-use millrace_types::{ProtocolVersion, SnapshotKind};
+use millrace_types::SnapshotKind;
 
 use super::completed::{CompletedCheckpoint, OperatorState};
 use super::coordinator::{Coordinator, Pending};
@@ -58,8 +58,7 @@ impl Coordinator {
         // The readers of a table tell from the pointer's id whether the backfill is complete.
         let ends_backfill = matches!(job.view.checkpoints.backfill, Backfill::ReadAfter(id) if newest.id <= id);
 
-        self.version >= ProtocolVersion::IDLE_JOBS
-            && is_periodic
+        is_periodic
             && is_oldest
             && !ends_backfill
             && self.equal_copies >= job.spec.checkpoints.retained_max

@@ -34,8 +34,6 @@ use crate::task::Task;
 /// Maximum size of the samples of all tasks together.
 const SAMPLE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-const NO_SAMPLES: &str = "a TaskManager of an earlier release has sent no samples of its state for a trial";
-
 /// Tells the tasks that they run the recorded code, so that another leader may adopt them.
 fn conclude(job: &Job, id: UpgradeId, out: &mut Vec<Command>) {
     for task in job.unfinished_tasks() {
@@ -155,18 +153,13 @@ impl Coordinator {
             Ok(task) => task,
             Err(reason) => return job.drop_message(reason),
         };
-        let Some(Upgrade { id, stage: UpgradeStage::Asking { awaited, .. }, samples, unverified, .. }) =
-            &mut self.upgrade
-        else {
+        let Some(Upgrade { id, stage: UpgradeStage::Asking { awaited, .. }, samples, .. }) = &mut self.upgrade else {
             return job.drop_message(DropReason::AlreadyAnswered);
         };
         if *id != answer.id || !awaited.remove(&task) {
             return job.drop_message(DropReason::AlreadyAnswered);
         }
-        match answer.samples {
-            Some(of_task) => samples.push(of_task),
-            None => *unverified = vec![NO_SAMPLES.to_owned()],
-        }
+        samples.extend(answer.samples);
         let all = awaited.is_empty();
         match answer.result {
             Err(failure) => self.refuse_upgrade(job, failure, out),

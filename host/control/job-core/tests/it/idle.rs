@@ -2,16 +2,14 @@
 
 use millrace_graph::NodeKind;
 use millrace_job_core::{Command, Input, RequestId};
-use millrace_types::{CheckpointId, ExecutionState, ProtocolVersion};
+use millrace_types::{CheckpointId, ExecutionState};
 
 use crate::checkpoints::checkpointed;
 use crate::graphs::{spec, word_count};
 use crate::harness::{Harness, kinds, offer};
 
 fn job(retained_max: u32) -> Harness {
-    let mut harness = checkpointed(|spec| spec.checkpoints.retained_max = retained_max);
-    harness.core.set_version(ProtocolVersion::IDLE_JOBS);
-    harness
+    checkpointed(|spec| spec.checkpoints.retained_max = retained_max)
 }
 
 fn job_with_table() -> Harness {
@@ -22,7 +20,6 @@ fn job_with_table() -> Harness {
     spec.checkpoints.interval_ms = Some(1_000);
 
     let mut harness = Harness::of(spec);
-    harness.core.set_version(ProtocolVersion::IDLE_JOBS);
     harness.step(Input::Start);
     harness.written(1);
     harness.splits(0, 3);
@@ -71,16 +68,6 @@ fn an_unchanged_checkpoint_completes_and_shares_the_files_of_the_last_written_on
 #[test]
 fn checkpoints_are_written_until_all_retained_ones_are_equal() {
     assert_eq!(periodic(&mut job(3), "aabbbbb"), "aabbb..");
-}
-
-#[test]
-fn every_checkpoint_is_written_during_a_rolling_upgrade() {
-    let mut harness = job(1);
-    harness.core.set_version(ProtocolVersion(15));
-    assert_eq!(periodic(&mut harness, "aaa"), "aaa");
-
-    harness.core.set_version(ProtocolVersion::IDLE_JOBS);
-    assert_eq!(periodic(&mut harness, "a"), ".");
 }
 
 #[test]

@@ -3,18 +3,16 @@
 use bytes::Bytes;
 use millrace_job_core::{Command, Input, JobSpec};
 use millrace_protocol::{OperatorSnapshot, SubtaskSnapshot, TaskStats};
-use millrace_types::{CheckpointId, ProtocolVersion};
+use millrace_types::CheckpointId;
 
 use crate::checkpoints::{ack, checkpointed, snapshot};
 use crate::harness::{Harness, kinds};
 
 fn job(change: impl FnOnce(&mut JobSpec)) -> Harness {
-    let mut harness = checkpointed(|spec| {
+    checkpointed(|spec| {
         spec.options.commits_cheaply = true;
         change(spec);
-    });
-    harness.core.set_version(ProtocolVersion::PENDING_OUTPUT);
-    harness
+    })
 }
 
 fn newest(harness: &Harness) -> Option<CheckpointId> {
@@ -185,12 +183,7 @@ fn work_without_output_brings_back_the_usual_interval() {
 }
 
 #[test]
-fn other_idle_jobs_and_those_in_a_cluster_with_release_0_6_keep_their_interval() {
-    let with_other_connectors = job(|spec| spec.checkpoints.interval_ms = Some(1_000));
-    let mut beside_old_release = job_between_streams();
-    beside_old_release.core.set_version(ProtocolVersion::HOSTING);
-
-    for mut harness in [with_other_connectors, beside_old_release] {
-        assert_eq!(idle_gaps(&mut harness), [1; 10]);
-    }
+fn other_idle_jobs_keep_their_interval() {
+    let mut with_other_connectors = job(|spec| spec.checkpoints.interval_ms = Some(1_000));
+    assert_eq!(idle_gaps(&mut with_other_connectors), [1; 10]);
 }

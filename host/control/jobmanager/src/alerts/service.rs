@@ -7,7 +7,7 @@ use std::time::Duration;
 use millrace_graph::NodeKind;
 use millrace_job_core::{JobView, idle_interval_ms};
 use millrace_metadata_core::{Alert, AlertKind, JobRecord, TenantChange, Webhook};
-use millrace_types::{Failure, JobId, JobStatus, ProtocolVersion, Timestamp};
+use millrace_types::{Failure, JobId, JobStatus, Timestamp};
 
 use crate::alerts::delivery::Senders;
 use crate::alerts::raising::{Alerts, Cause};
@@ -213,7 +213,7 @@ impl TenantAlerts {
         let mut nodes = view.graph.vertices.iter().flat_map(|vertex| &vertex.nodes);
         let reads_database = nodes
             .any(|(_, node)| matches!(&node.kind, NodeKind::NativeSource(source) if source.connector == "postgres"));
-        if !reads_database || self.service.records.state().version() < ProtocolVersion::MIRROR_ALERTS {
+        if !reads_database {
             return;
         }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use millrace_job_core::Input;
-use millrace_types::{Failure, FailureDetail, FailureKind, JobId, ProtocolVersion};
+use millrace_types::{Failure, FailureDetail, FailureKind, JobId};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
@@ -42,9 +42,7 @@ impl TenantDispatcher {
     pub async fn abandon(&self, job: JobId) -> Result<(), DispatcherError> {
         self.job(job)?;
         let mut failure = abandonment("the job was ended on request, and has kept its checkpoints");
-        if self.services.records.state().version() >= ProtocolVersion::ENDS_ON_REQUEST {
-            failure.detail = Some(FailureDetail::EndedOnRequest);
-        }
+        failure.detail = Some(FailureDetail::EndedOnRequest);
 
         let asking = async {
             loop {

@@ -11,6 +11,7 @@ use millrace_types::{BlobKey, BlobKind, BundleId, Grant, TenantId, Warning, Warn
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::environment::builder_environment;
 use crate::dispatcher::jobs::RunRequest;
 use crate::dispatcher::runtimes::HeldRuntimes;
 use crate::error::DispatcherError;
@@ -228,7 +229,7 @@ impl TenantDispatcher {
         let policy = &services.calls.policy_of(&self.tenant);
         let programs = &services.bundles.programs(&self.tenant, components).await?;
         let builder = builder.as_ref();
-        let env = self.builder_environment(request, builder)?;
+        let env = builder_environment(request);
         let input = PlanInput { policy, quotas, manifest: &manifest, components, builder, programs, env };
         let plan = services.planner.plan(input, &request.args, parallelism).await?;
         let others =

@@ -6,8 +6,7 @@ use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{PLACEHOLDER, SecretName};
 use millrace_connector_registry::environment::secret_names;
 use millrace_graph::GuestCode;
-use millrace_sandbox::CompiledComponent;
-use millrace_types::{JobEnvironment, ProtocolVersion};
+use millrace_types::JobEnvironment;
 use serde::Deserialize;
 
 use crate::clock;
@@ -39,41 +38,16 @@ pub(super) fn secret_arguments_of(operator: &str, code: &GuestCode) -> Result<BT
     Ok(found)
 }
 
+/// Returns the environment with which a run is planned.
+pub(super) fn builder_environment(request: &RunRequest) -> JobEnvironment {
+    let deployed_at = Some(request.deployed_at.unwrap_or_else(clock::now));
+    JobEnvironment { variables: request.env.clone(), deployed_at, ..JobEnvironment::default() }
+}
+
 impl TenantDispatcher {
-    /// Returns the environment with which a run is planned. `builder` is the component that builds its graph.
-    pub(super) fn builder_environment(
-        &self,
-        request: &RunRequest,
-        builder: Option<&CompiledComponent>,
-    ) -> Result<JobEnvironment, DispatcherError> {
-        let mut env = JobEnvironment { variables: request.env.clone(), ..JobEnvironment::default() };
-
-        let needed = ProtocolVersion::ENVIRONMENT_WHILE_LOADING;
-        if self.services.records.state().version() >= needed {
-            env.deployed_at = Some(request.deployed_at.unwrap_or_else(clock::now));
-        } else if builder.is_some_and(CompiledComponent::loads_with_environment) && !env.variables.is_empty() {
-            // An older TaskManager would load the application without them.
-            return Err(DispatcherError::Conflict(format!(
-                "variables for this release's Python and JavaScript runtimes need release 0.7 on all processes: wait \
-                 until `millrace cluster status` shows protocol version {needed}"
-            )));
-        }
-        Ok(env)
-    }
-
     /// Returns the environment of a job that is about to be submitted or upgraded.
     pub(crate) async fn environment_of(&self, plan: &Plan) -> Result<JobEnvironment, DispatcherError> {
         let env = JobEnvironment { secret_arguments: self.secret_arguments(plan).await?, ..plan.env.clone() };
-
-        // An older process would ignore the environment, and run the job without it.
-        let needed = ProtocolVersion::JOB_ENVIRONMENT;
-        if env != JobEnvironment::default() && self.services.records.state().version() < needed {
-            return Err(DispatcherError::Conflict(format!(
-                "environment variables, and secrets in a program's arguments, need release 0.6 on all processes: wait \
-                 until `millrace cluster status` shows protocol version {needed}"
-            )));
-        }
-
         for name in secret_names(&env) {
             self.check_secret_is_stored(&name).await?;
         }

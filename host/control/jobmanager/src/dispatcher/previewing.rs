@@ -10,10 +10,10 @@ use futures::future::try_join_all;
 use millrace_job_core::JobCode;
 use millrace_protocol::{Answer, InputSample, Question};
 use millrace_sandbox::CompiledComponent;
-use millrace_types::{AttemptId, Failure, JobEnvironment, ProtocolVersion, TaskManagerId, Warning};
+use millrace_types::{AttemptId, Failure, JobEnvironment, TaskManagerId, Warning};
 
 use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::environment::secret_arguments_of;
+use crate::dispatcher::environment::{builder_environment, secret_arguments_of};
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
@@ -71,7 +71,7 @@ impl TenantDispatcher {
             manifest,
             components: &digests,
             builder,
-            env: self.builder_environment(&run, builder)?,
+            env: builder_environment(&run),
             programs: &programs,
         };
         let stated = run.parallelism.or(settings.parallelism()).or(manifest.application.parallelism);
@@ -132,14 +132,6 @@ impl TenantDispatcher {
 
     /// Returns the records that a job's tasks remember.
     pub(crate) async fn recent_input(&self, job: &JobInfo) -> Result<Vec<InputSample>, DispatcherError> {
-        let needed = ProtocolVersion::RECENT_INPUT;
-        if self.services.records.state().version() < needed {
-            return Err(DispatcherError::Conflict(format!(
-                "a preview on recent records needs release 0.6 on all processes: wait until `millrace cluster status` \
-                 shows protocol version {needed}, or send records in the field `input`"
-            )));
-        }
-
         // Sources feed operators of their own vertex, or of the next one.
         let graph = &job.view.graph;
         let mut vertices = BTreeSet::new();

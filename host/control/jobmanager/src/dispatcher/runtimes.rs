@@ -1,25 +1,17 @@
 //! The Dispatcher's runtimes for Python and JavaScript: install, list, and bind an upload to them.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use millrace_rest_api::RuntimeInfo;
 use millrace_sandbox::{LoadedRuntime, bind_runtime, split_files};
 use millrace_storage::{Bundle, BundleLimits, Component, Runtime, SdkVersion, StoredRuntime};
-use millrace_types::{Failure, ProtocolVersion, TenantId};
+use millrace_types::{Failure, TenantId};
 use tokio::sync::RwLockReadGuard;
-use tokio::time::{Instant, sleep};
 
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::{DispatcherError, blocking};
 use crate::planning::binding::{Binder, Binding, bound_runtimes, thin_languages};
 use crate::planning::runtime_store::{current_runtime, is_duplicate};
 use crate::planning::uploads::BundleUpload;
-use crate::records::Records;
-
-/// How long an upload waits for a new cluster to record its first protocol version.
-const FIRST_VERSION_TIMEOUT: Duration = Duration::from_secs(10);
-const FIRST_VERSION_POLL: Duration = Duration::from_millis(20);
 
 /// The applications that a runtime has to plan before it becomes current.
 const PYTHON_PROBE: &str = "from millrace import application, files
@@ -44,8 +36,7 @@ impl Dispatcher {
     /// Returns the cluster's runtimes, newest first.
     pub async fn runtimes(&self) -> Result<Vec<RuntimeInfo>, DispatcherError> {
         self.services.records.wait_until_current().await?;
-        let version = self.services.records.state().version();
-        let stored = self.services.runtimes.list(&Runtime::INTERPRETERS, version).await?;
+        let stored = self.services.runtimes.list(&Runtime::INTERPRETERS).await?;
 
         let distinct = stored.iter().rev().filter(|runtime| !is_duplicate(&stored, runtime));
         Ok(distinct
@@ -128,10 +119,9 @@ impl TenantDispatcher {
 
         let services = &self.services;
         services.records.wait_until_current().await?;
-        check_protocol_version(&services.records).await?;
 
         let pin = services.runtimes.pin().await;
-        let stored = services.runtimes.list(&languages, services.records.state().version()).await?;
+        let stored = services.runtimes.list(&languages).await?;
         let binder = Binder::new(stored, &services.records.state(), &self.tenant, binding);
         let limits = services.options.bundle_limits.clone();
         let bundle = blocking(move || binder.bind(bundle, &limits)).await?;
@@ -143,23 +133,6 @@ impl TenantDispatcher {
         }
         Ok((bundle, Some(HeldRuntimes { _stored: pin, _loaded: loaded })))
     }
-}
-
-/// An older TaskManager could not run a thin component, and an older JobManager would forget its runtime.
-async fn check_protocol_version(records: &Records) -> Result<(), DispatcherError> {
-    let began = Instant::now();
-    while records.state().version() == ProtocolVersion::default() && began.elapsed() < FIRST_VERSION_TIMEOUT {
-        sleep(FIRST_VERSION_POLL).await;
-    }
-
-    let needed = ProtocolVersion::CLUSTER_RUNTIMES;
-    if records.state().version() < needed {
-        return Err(DispatcherError::Conflict(format!(
-            "source files and thin bundles need release 0.6 on all processes: wait until `millrace cluster status` shows \
-             protocol version {needed}, or upload a bundle from `millrace build --self-contained`"
-        )));
-    }
-    Ok(())
 }
 
 fn info_of(runtime: &StoredRuntime, is_current: bool) -> RuntimeInfo {

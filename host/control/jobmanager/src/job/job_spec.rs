@@ -11,7 +11,7 @@ use millrace_job_core::{
 use millrace_metadata_core::JobRecord;
 use millrace_protocol::{ComponentRef, TaskSettings};
 use millrace_storage::StorageLocation;
-use millrace_types::{Failure, SnapshotKind, TenantId};
+use millrace_types::{Failure, TenantId};
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
@@ -60,12 +60,6 @@ pub(crate) fn job_spec(
     let job_options = settings.job_options(options)?;
     let is_periodic = checkpoints.interval_ms.is_some();
     let repeats_output = repeats_output(options, &settings, &graph)?;
-    // A leader of release 0.3 notes no progress.
-    let has_stopped = record
-        .checkpoints
-        .last()
-        .is_some_and(|newest| matches!(newest.kind, SnapshotKind::Move | SnapshotKind::Savepoint { stop: true }));
-    let has_progressed = record.has_progressed || !(is_new || has_stopped || records.state().spares_jobs());
     let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows);
     let has_at_least_once_sink = has_sink(&graph, |sink| sink.delivery == Delivery::AtLeastOnce);
     let commits_cheaply = is_periodic && !has_sink(&graph, has_costly_commits);
@@ -105,7 +99,7 @@ pub(crate) fn job_spec(
             journals_rows,
             commits_cheaply,
             is_between_streams,
-            has_progressed,
+            has_progressed: record.has_progressed,
             ..job_options
         },
     })

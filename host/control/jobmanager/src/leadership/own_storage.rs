@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use millrace_metadata::{MemberStatus, MetadataHandle};
 use millrace_storage::{BlobStore, PROBE_TIMEOUT, StorageAccess, StorageLocation, StorageProbe};
-use millrace_types::ProtocolVersion;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::mount_points::MountPoints;
@@ -171,12 +170,7 @@ impl OwnStorage {
 
     /// Returns the stores in which every member has left a note.
     fn stores_with_notes(&self) -> Vec<&BlobStore> {
-        let mut stores = vec![&self.0.blobs];
-        // Members of earlier releases leave none in the checkpoint directory.
-        if self.0.metadata.state().version() >= ProtocolVersion::HEALTH_PROBES {
-            stores.extend(&self.0.checkpoint_landmark);
-        }
-        stores
+        std::iter::once(&self.0.blobs).chain(&self.0.checkpoint_landmark).collect()
     }
 
     async fn probe_store(&self, store: &BlobStore) -> Result<(), String> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use millrace_metadata_core::{FailureRecord, JobRecord, MetadataState, TenantChange, add_failures};
-use millrace_types::{Failure, JobId, JobStatus, ProtocolVersion, TenantId, Timestamp};
+use millrace_types::{Failure, JobId, JobStatus, TenantId, Timestamp};
 
 use crate::job::declared_name::DeclaredName;
 use crate::job::registry::JobRegistry;
@@ -32,9 +32,6 @@ pub(crate) async fn record(records: Records, registry: JobRegistry) {
     loop {
         tokio::time::sleep(WATCH_INTERVAL).await;
         let state = records.state();
-        if state.version() < ProtocolVersion::HOSTING {
-            continue;
-        }
 
         let mut writes = Vec::new();
         for tenant in visits.take(&state) {

@@ -14,7 +14,6 @@ use crate::clock;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
-use crate::job::operations;
 use crate::job::run_settings::with_overrides;
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::planning::programs;
@@ -84,14 +83,8 @@ impl TenantNamedJobs {
         if request.parallelism.is_some() && required.any(|((_, upper), vertex)| *upper != vertex.parallelism) {
             order.restart_because.get_or_insert_with(|| "the job was rescaled to another parallelism".to_owned());
         }
-        let allow_non_restored_state = request.allow_non_restored_state;
         if !is_rescue && (order.restart_because.is_none() || !request.may_restart) {
-            if self.supports_deployments() {
-                return self.accept_upgrade_in_place(&info, &request, run, order).await;
-            }
-            // A leader of release 0.5 could not read the stored upgrade.
-            let input = order.asked(allow_non_restored_state);
-            return self.dispatcher().ask(job, operations::Kind::Upgrade, request.trigger, input).await;
+            return self.accept_upgrade_in_place(&info, &request, run, order).await;
         }
         if let Some(name) = DeclaredName::of_job(submission) {
             let remedy = match name.kind() {
@@ -105,7 +98,7 @@ impl TenantNamedJobs {
         }
         if is_rescue {
             self.check_rescue(&info)?;
-            self.dispatcher().check_last_state(job, &order.code, allow_non_restored_state).await?;
+            self.dispatcher().check_last_state(job, &order.code, request.allow_non_restored_state).await?;
         } else {
             self.dispatcher().savepoint_folder(&info, request.target.as_deref()).await?;
         }

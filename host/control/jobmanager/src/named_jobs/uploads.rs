@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use millrace_types::{BundleId, ProtocolVersion};
+use millrace_types::BundleId;
 
 use crate::error::DispatcherError;
 use crate::named_jobs::service::TenantNamedJobs;
@@ -12,8 +12,7 @@ use crate::named_jobs::service::TenantNamedJobs;
 impl TenantNamedJobs {
     /// Deletes an upload. Jobs that run from it continue, and named jobs can still resume with it.
     pub async fn delete_upload(&self, id: &BundleId) -> Result<(), DispatcherError> {
-        let can_hide = self.service.records.state().version() >= ProtocolVersion::HIDDEN_BUNDLES;
-        if can_hide && self.current_uploads().await?.contains(id) {
+        if self.current_uploads().await?.contains(id) {
             return self.dispatcher().hide_bundle(id).await;
         }
         self.dispatcher().delete_bundle(id).await

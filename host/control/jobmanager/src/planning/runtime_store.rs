@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use millrace_storage::{BlobStore, Component, Runtime, SdkVersion, StoredRuntime};
-use millrace_types::{Digest, ProtocolVersion};
+use millrace_types::Digest;
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
 use crate::error::{DispatcherError, blocking};
@@ -43,16 +43,11 @@ impl RuntimeStore {
         self.deletion.read().await
     }
 
-    /// Returns all runtimes, oldest first, after storing the shipped ones of these languages if necessary. `version` is the
-    /// cluster's.
-    pub(crate) async fn list(
-        &self,
-        languages: &[Runtime],
-        version: ProtocolVersion,
-    ) -> Result<Vec<StoredRuntime>, DispatcherError> {
+    /// Returns all runtimes, oldest first, after storing the shipped ones of these languages if necessary.
+    pub(crate) async fn list(&self, languages: &[Runtime]) -> Result<Vec<StoredRuntime>, DispatcherError> {
         let mut known = self.known.lock().await;
         for language in languages {
-            self.store_shipped(&mut known, *language, version).await?;
+            self.store_shipped(&mut known, *language).await?;
         }
         self.listed(&mut known).await
     }
@@ -110,19 +105,11 @@ impl RuntimeStore {
     }
 
     /// Makes the shipped runtime current, unless the current one is from an administrator or a newer release.
-    async fn store_shipped(
-        &self,
-        known: &mut Known,
-        language: Runtime,
-        version: ProtocolVersion,
-    ) -> Result<(), DispatcherError> {
+    async fn store_shipped(&self, known: &mut Known, language: Runtime) -> Result<(), DispatcherError> {
         let sdk_version = SdkVersion::of_this_release();
         let stored = self.listed(known).await?;
         let current = current_runtime(&stored, language);
-        // During a rolling upgrade, older TaskManagers would give this runtime its variables too late.
-        let is_supported = version >= ProtocolVersion::ENVIRONMENT_WHILE_LOADING;
-        let may_replace =
-            current.is_none_or(|current| is_supported && current.is_shipped && current.sdk_version <= sdk_version);
+        let may_replace = current.is_none_or(|current| current.is_shipped && current.sdk_version <= sdk_version);
         if !may_replace || known.compared.contains(&language) {
             return Ok(());
         }

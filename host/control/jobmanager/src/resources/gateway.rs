@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use millrace_metadata::Lease;
 use millrace_protocol::{Answer, LogRequest, Question, ToTaskManager};
-use millrace_types::{ProtocolVersion, TaskManagerId, VersionRange};
+use millrace_types::{TaskManagerId, VersionRange};
 
 /// Why a TaskManager could not be reached.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -46,9 +46,9 @@ pub trait TaskManagerGateway: Send + Sync {
     }
 }
 
-/// Returns whether a TaskManager has to be probed. One in this process, or of release 0.6, counts as healthy.
+/// Returns whether a TaskManager has to be probed. One in this process counts as healthy.
 pub(crate) fn answers_probes(gateway: &dyn TaskManagerGateway) -> bool {
-    gateway.versions().is_some_and(|versions| versions.max >= ProtocolVersion::HEALTH_PROBES)
+    gateway.versions().is_some()
 }
 
 /// How often a leader rechecks an invalid lease.

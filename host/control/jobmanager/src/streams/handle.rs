@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use millrace_metadata_core::{AppendRules, Rejection, StreamRecord, TenantChange};
 use millrace_streams::Stream;
-use millrace_types::{ProtocolVersion, StreamId, StreamName};
+use millrace_types::{StreamId, StreamName};
 
 use super::Streams;
 use crate::error::DispatcherError;
@@ -62,14 +62,6 @@ impl TenantStreams {
     }
 
     pub async fn set_append_rules(&self, name: &StreamName, rules: AppendRules) -> Result<(), DispatcherError> {
-        let needed = ProtocolVersion::APPEND_RULES;
-        if self.service.records.state().version() < needed {
-            return Err(DispatcherError::Conflict(format!(
-                "a stream's format, headers and key-header need release 0.7 on all processes: wait until `millrace \
-                 cluster status` shows protocol version {needed}"
-            )));
-        }
-
         let stream = self.stream_to_write(name).await?.id.clone();
         self.service.records.change_tenant(&self.tenant, TenantChange::SetAppendRules { stream, rules }).await
     }

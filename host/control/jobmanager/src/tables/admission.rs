@@ -6,7 +6,7 @@ use millrace_connector_api::table::Table;
 use millrace_graph::StreamGraph;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_table_core::is_version;
-use millrace_types::{BundleId, ProtocolVersion};
+use millrace_types::BundleId;
 
 use super::catalogs::{CATALOG_FULL_BYTES, TenantCatalog};
 use super::directory::table_of;
@@ -15,15 +15,6 @@ use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::DECLARATION;
 
 impl TenantCatalog {
-    pub(super) fn check_cluster_has_tables(&self) -> Result<(), DispatcherError> {
-        if self.service.records.state().version() >= ProtocolVersion::TABLES {
-            return Ok(());
-        }
-        let text = "catalogs and tables need this release on all processes: wait until `millrace cluster status` shows \
-                    protocol version 15";
-        Err(DispatcherError::Unavailable(text.to_owned()))
-    }
-
     /// Checks the tables that a job is about to fill.
     pub(crate) fn check_tables(
         &self,
@@ -34,7 +25,6 @@ impl TenantCatalog {
         let names: Vec<_> = graph.nodes.iter().filter_map(table_of).map(|table| table.name).collect();
         let state = self.service.records.state();
         for (at, name) in names.iter().enumerate() {
-            self.check_cluster_has_tables()?;
             let catalog = self.service.records.tables.catalog(&state, &self.tenant)?;
             let is_declared = options.get(DECLARATION) == Some(&DeclaredName::of_table(name).to_string());
             let is_full = state.tenant(&self.tenant).is_some_and(|it| it.catalog.json.len() > CATALOG_FULL_BYTES);

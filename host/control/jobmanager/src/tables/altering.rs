@@ -44,7 +44,6 @@ impl TenantTables {
         starts_job: bool,
     ) -> Result<Vec<String>, DispatcherError> {
         let catalog = self.catalog();
-        catalog.check_cluster_has_tables()?;
         self.service.records.wait_until_current().await?;
         // A job that this change starts would hide the one before it, whose checkpoint nobody would then delete.
         catalog.note_ended_jobs().await?;

@@ -8,7 +8,7 @@ use millrace_sql_catalog::{Entry, ReplayHazard, Skipping};
 use millrace_table_core::{
     Catalog, Definition, Effect, InputCheck, Listing, Materialized, Rejection, SwapPolicy, TableVersion,
 };
-use millrace_types::{JobStatus, ProtocolVersion};
+use millrace_types::JobStatus;
 
 use super::reading::no_such_table;
 use super::server_objects::stays;
@@ -96,7 +96,6 @@ impl TenantTables {
             }
             _ => Vec::from_iter(inputs.truncation()),
         };
-        self.check_cluster_has_own_names(&version).await?;
         Box::pin(self.check_names_are_free(draft, &name, &version)).await?;
 
         warnings.extend(borrowed.iter().map(|object| stays(object)));
@@ -169,20 +168,5 @@ impl TenantTables {
             (Some(loss), InputCheck::Pending) => Err(DispatcherError::Invalid(needs_consent(loss))),
             _ => Ok([losses, warnings].concat()),
         }
-    }
-
-    /// A process of release 0.4 would reject the options for a version's own names, or forget that it has them.
-    async fn check_cluster_has_own_names(&self, version: &TableVersion) -> Result<(), DispatcherError> {
-        if self.service.records.state().version() >= ProtocolVersion::OWNED_INPUTS {
-            return Ok(());
-        }
-
-        let with_declared_names = TableVersion { has_own_names: false, ..version.clone() };
-        if self.table_plan(version).await? == self.table_plan(&with_declared_names).await? {
-            return Ok(());
-        }
-        let text = "a table with its own position in this source needs this release on all processes: wait until \
-                    `millrace cluster status` shows protocol version 16, or add WITH ('input-names' = 'declared')";
-        Err(DispatcherError::Unavailable(text.to_owned()))
     }
 }

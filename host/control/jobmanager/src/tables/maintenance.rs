@@ -8,7 +8,6 @@ use millrace_job_core::declared::{TIMEOUT_MS, Version};
 use millrace_rest_api::SqlRequest;
 use millrace_sql_catalog::TablePlan;
 use millrace_table_core::{Catalog, Input, Pass, Phase, TableVersion};
-use millrace_types::ProtocolVersion;
 use tokio::time::Instant;
 
 use super::catalogs::CatalogLock;
@@ -43,9 +42,6 @@ impl Tables {
             }
             self.snapshots.sweep();
             self.readers.lock().sweep(|tenant| state.knows_tenant(tenant));
-            if state.version() < ProtocolVersion::TABLES {
-                continue;
-            }
 
             for tenant in visits.take(&state) {
                 if TenantTables::new(&self, &tenant).start_round() {

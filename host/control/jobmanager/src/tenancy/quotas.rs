@@ -173,15 +173,6 @@ impl TenantQuotas {
         (state.jobs(&self.tenant).filter(|record| !record.status.is_terminal()).count() + between.count()) as u64
     }
 
-    /// Checks that a job's successor would not be refused for the number of jobs, as members of release 0.3 would.
-    pub(crate) fn check_place(&self) -> Result<(), DispatcherError> {
-        let is_inherited = self.service.records.state().spares_jobs();
-        match self.quota(Quota::Jobs).filter(|limit| !is_inherited && self.places_taken() > *limit) {
-            Some(limit) => Err(DispatcherError::over_quota(Quota::Jobs, limit, "stop another job first")),
-            None => Ok(()),
-        }
-    }
-
     /// Keeps a new job from the place of one that is being replaced. The metadata log counts only unfinished jobs.
     pub(crate) fn check_free_place(&self, job: Option<JobId>) -> Result<(), DispatcherError> {
         let is_repeated = job.is_some_and(|job| self.service.records.state().job(&self.tenant, job).is_some());

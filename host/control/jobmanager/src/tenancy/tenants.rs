@@ -10,7 +10,7 @@ use millrace_metadata_core::{Command, RemovedTenant, TenantChange, TenantRecord}
 use millrace_protocol::ToTaskManager;
 use millrace_sandbox::Sandbox;
 use millrace_storage::{S3Roots, StorageLocation};
-use millrace_types::{Grants, JobId, ProtocolVersion, Quota, TaskManagerId, TenantId, Timestamp};
+use millrace_types::{Grants, JobId, Quota, TaskManagerId, TenantId, Timestamp};
 
 use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
@@ -104,23 +104,9 @@ impl Tenants {
         let quotas: BTreeMap<_, _> = limits.into_iter().filter_map(|(quota, limit)| Some((quota, limit?))).collect();
 
         self.records.wait_until_current().await?;
-        if !quotas.is_empty() {
-            self.check_version("adding a tenant with quotas")?;
-        }
         self.records.write(Command::AddTenant { tenant: tenant.clone(), at: clock::now(), quotas }).await?;
         self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())
-    }
-
-    fn check_version(&self, feature: &str) -> Result<(), DispatcherError> {
-        let needed = ProtocolVersion::HOSTING;
-        if self.records.state().version() >= needed {
-            return Ok(());
-        }
-        Err(DispatcherError::Conflict(format!(
-            "{feature} needs release 0.6 on all processes: wait until `millrace cluster status` shows protocol \
-             version {needed}"
-        )))
     }
 
     /// Counts a request against the tenant's quota, if it has one.
@@ -217,7 +203,7 @@ impl Tenants {
     fn check_no_tables(&self, tenant: &TenantId, tables: &TenantTables) -> Result<(), DispatcherError> {
         let listing = tables.catalog().listing()?;
         let mut names: Vec<_> = listing.catalog.materialized_tables().map(|(name, _)| name).collect();
-        // As in release 0.4, deleting all bundles gives up the tables that their jobs have filled.
+        // Deleting all bundles gives up the tables that their jobs have filled.
         if self.records.state().bundles(tenant).next().is_some() {
             names.extend(listing.of_jobs().map(|(name, _)| name));
         }
@@ -353,10 +339,6 @@ impl Tenants {
         tenant: TenantId,
         quotas: BTreeMap<Quota, Option<u64>>,
     ) -> Result<(), DispatcherError> {
-        if quotas.contains_key(&Quota::Requests) {
-            self.check_version("the quota requests")?;
-        }
-
         self.records.write(Command::SetQuotas { tenant: tenant.clone(), quotas }).await?;
         self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())

@@ -52,7 +52,7 @@ pub(super) enum Request {
     },
     /// Tells the leader the caller's list of peers, and asks whether the caller has its place in the group.
     Announce(Announcement),
-    /// Asks for the member's health. Sent from protocol version 18 on.
+    /// Asks for the member's health.
     Health,
 }
 

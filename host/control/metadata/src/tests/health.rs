@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use millrace_metadata_core::Command;
-use millrace_types::{ProtocolVersion, VersionRange};
+use millrace_types::VersionRange;
 
 use super::blank::commit;
 use super::cluster::{Cluster, Link};
@@ -13,10 +13,10 @@ use crate::{MemberId, MemberStatus};
 
 const PROBLEM: &str = "the bucket does not answer";
 
-/// Starts three members that speak this version. Also returns the leader, followed by the others in the order of ids.
-async fn group(version: ProtocolVersion) -> (Cluster, [MemberId; 3]) {
+/// Starts three members. Also returns the leader, followed by the others in the order of ids.
+async fn group() -> (Cluster, [MemberId; 3]) {
     let cluster = Cluster::of(&[1, 2, 3], timing());
-    commit(&cluster, &[Command::RaiseVersion { version }]).await;
+    commit(&cluster, &[Command::RaiseVersion { version: VersionRange::THIS_RELEASE.max }]).await;
     cluster.settle();
     let leader = cluster.leader().await.0;
     let mut members = [1, 2, 3];
@@ -44,7 +44,7 @@ async fn assert_keeps_leading(cluster: &Cluster, leader: MemberId) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_leader_shows_the_storage_links_and_clock_of_each_member() {
-    let (cluster, [leader, second, third]) = group(VersionRange::THIS_RELEASE.max).await;
+    let (cluster, [leader, second, third]) = group().await;
     cluster.handle(second).set_storage_problem(Some(PROBLEM.to_owned()));
     cluster.net.set_link(second, third, Link::Refused);
     until(|| {
@@ -66,7 +66,7 @@ async fn the_leader_shows_the_storage_links_and_clock_of_each_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_storage_hands_over_once_and_can_lead_again() {
-    let (mut cluster, [old, unprobed, healthy]) = group(VersionRange::THIS_RELEASE.max).await;
+    let (mut cluster, [old, unprobed, healthy]) = group().await;
     let (_, _, old_lease) = cluster.leader().await;
     probe_for_long(&cluster, healthy, None);
     probe_for_long(&cluster, old, Some(PROBLEM));
@@ -85,18 +85,8 @@ async fn a_leader_without_storage_hands_over_once_and_can_lead_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_asked_or_handed_over_while_members_of_the_previous_release_may_run() {
-    let (cluster, [leader, second, _]) = group(ProtocolVersion(17)).await;
-    probe_for_long(&cluster, second, None);
-    probe_for_long(&cluster, leader, Some(PROBLEM));
-    assert_keeps_leading(&cluster, leader).await;
-    assert_eq!(seen_by(&cluster, leader, second).clock_skew_ms, None);
-    assert_eq!(seen_by(&cluster, leader, leader).storage_problem.as_deref(), Some(PROBLEM));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_ends_passes_over_a_member_without_storage() {
-    let (mut cluster, [leader, second, third]) = group(VersionRange::THIS_RELEASE.max).await;
+    let (mut cluster, [leader, second, third]) = group().await;
     cluster.handle(second).set_storage_problem(Some(PROBLEM.to_owned()));
     until(|| seen_by(&cluster, leader, second).storage_problem.is_some()).await;
     assert_eq!(cluster.terminate(leader).await, Some(third));
@@ -104,7 +94,7 @@ async fn a_leader_that_ends_passes_over_a_member_without_storage() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_election_prefers_a_member_with_storage_but_needs_none() {
-    let (mut cluster, [first, second, third]) = group(VersionRange::THIS_RELEASE.max).await;
+    let (mut cluster, [first, second, third]) = group().await;
     cluster.handle(third).set_storage_problem(Some(PROBLEM.to_owned()));
     cluster.stop(first);
     assert_eq!(cluster.leader().await.0, second);

@@ -183,7 +183,8 @@ async fn a_leader_that_has_not_seen_a_pack_finds_the_records_and_the_end() {
 #[tokio::test(flavor = "multi_thread")]
 async fn appends_and_reads_continue_while_blocks_are_merged_in_the_background() {
     let stored = Stored::new(None);
-    let stream = stored.open_with(Recorded { may_merge: true, ..stored.1.clone() }).await;
+    let stream = stored.open().await;
+    stream.lock().is_merging = false;
     let count = 3 * BLOCK_OBJECTS + 1;
 
     let reading = async {
@@ -201,10 +202,8 @@ async fn appends_and_reads_continue_while_blocks_are_merged_in_the_background() 
 }
 
 #[tokio::test]
-async fn nothing_is_merged_beside_release_0_6_and_a_slow_stream_keeps_its_objects() {
+async fn a_slow_stream_keeps_its_objects() {
     let (stored, unmerged) = Stored::with_objects(BLOCK_OBJECTS + 1).await;
-    assert!(!stored.file("packs").exists());
-
     stored.1.record.lock().unwrap().retention_ms = 1_000;
     merge_all(&*stored.open().await).await;
     assert_eq!(stored.objects().len(), unmerged.len());

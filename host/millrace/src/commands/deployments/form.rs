@@ -39,8 +39,7 @@ pub(super) fn of_deployment(options: &Deploy) -> Result<VersionForm> {
     form.fields.extend(options.generation.map(|generation| ("generation", generation.to_string())));
     form.fields.extend(options.timeout.clone().map(|timeout| ("timeout", timeout)));
     form.fields.push(("cleanup", options.cleanup.to_string()));
-    // Older clusters reject the field.
-    form.fields.extend(options.refresh_secrets.then(|| ("refresh-secrets", true.to_string())));
+    form.fields.push(("refresh-secrets", options.refresh_secrets.to_string()));
     if let Some(savepoint) = &options.start_from {
         form.fields.push(("start-from", savepoint_location(savepoint, &current_directory()?)));
     }

@@ -67,8 +67,7 @@ impl Session {
         } else {
             print_warnings(&description.warnings);
         }
-        // Release 0.3 does not return them. The file may end in a comment, and may lack its semicolon.
-        self.request.declarations = description.declarations.or(Some(request.statement + "\n;\n"));
+        self.request.declarations = description.declarations;
         Ok(())
     }
 
@@ -98,8 +97,6 @@ impl Session {
     /// Returns the statements of a text.
     pub(super) async fn split(&self, text: &str) -> Result<Vec<String>> {
         let description = self.describe(&SqlRequest { statement: text.to_owned(), ..SqlRequest::default() }).await?;
-        let is_old = description.statements.is_empty() && description.declarations.is_none();
-        ensure!(!is_old, "the cluster is older than this shell: upgrade the cluster, or run a script with -f");
         Ok(description.statements)
     }
 
@@ -123,9 +120,6 @@ impl Session {
             description = explain_if_slow(self.client.check_sql(request), explain) => description,
             _ = ctrl_c() => bail!(Cancelled),
         };
-        if description.as_ref().is_err_and(|error| error.is_status(404)) {
-            bail!("the cluster at {} does not support SQL: upgrade it, or pass --local", self.client.base_url());
-        }
         Ok(description?)
     }
 

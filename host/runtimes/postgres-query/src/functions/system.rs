@@ -123,7 +123,7 @@ pub fn functions(name: &str) -> Vec<Overload> {
         "pg_table_size" | "pg_relation_size" | "pg_total_relation_size" => {
             overload(&[Regclass], Int8, |args, context| Ok(relation_bytes(&args[0], context)?.into()))
         }
-        "pg_backend_pid" => overload(&[], Int4, |_, context| Ok(context.request.process_id.map(i64::from).into())),
+        "pg_backend_pid" => overload(&[], Int4, |_, context| Ok(i64::from(context.request.process_id).into())),
         "pg_my_temp_schema" => overload(&[], Oid, |_, _| Ok(Value::Int(0))),
         "version" => {
             overload(&[], Text, |_, _| Ok(concat!("PostgreSQL 15.0 (Millrace ", env!("CARGO_PKG_VERSION"), ")").into()))

@@ -96,15 +96,6 @@ fn writes_and_unsupported_features_are_rejected() {
 }
 
 #[test]
-fn a_port_of_the_previous_release_gets_no_isolation_level_that_it_would_ignore() {
-    let from_old_port = |text| Request { process_id: None, ..request(text) };
-    assert_eq!(error_of(&from_old_port("SET transaction_isolation = serializable")).code, "0A000");
-
-    let (answer, _) = Database::default().ask(&from_old_port("BEGIN ISOLATION LEVEL READ COMMITTED")).unwrap();
-    assert_eq!(answer.command, Command::Begin);
-}
-
-#[test]
 fn an_equality_in_every_branch_of_an_or_becomes_a_join_key() {
     let condition = "(b.id = a.id AND b.quantity > 1) OR (a.id = b.id AND a.price > 2)";
     assert_eq!(
@@ -130,7 +121,7 @@ fn a_cached_plan_reads_and_returns_the_same_as_a_new_one() {
                 parameter_types: vec![INT4],
                 arguments: Some(Arguments { values: vec![Some(value.to_string().into())], ..Arguments::default() }),
                 now_us: i64::from(value),
-                process_id: Some(value),
+                process_id: value,
                 ..request(query)
             };
             once.settings.0.insert("TimeZone".to_owned(), zone.to_owned());

@@ -102,7 +102,7 @@ pub fn request(text: &str) -> Request {
         text: text.to_owned(),
         arguments: Some(Arguments::default()),
         settings: Settings([(TIME_ZONE.to_owned(), "Europe/Berlin".to_owned())].into()),
-        process_id: Some(1),
+        process_id: 1,
         ..Request::default()
     }
 }

@@ -8,8 +8,8 @@ use millrace_protocol::{
     Answer, CallError, LeaderAnswer, LeaderRequest, LogWanted, Question, ToJobManager, ToTaskManager,
 };
 use millrace_tls::PeerTls;
-use millrace_types::{Digest, LeaderEpoch, ProtocolVersion, TaskManagerId, TenantId, VersionRange};
-use tokio::sync::{mpsc, watch};
+use millrace_types::{Digest, LeaderEpoch, TaskManagerId, TenantId, VersionRange};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
@@ -71,8 +71,6 @@ pub enum ControlEvent {
 pub struct ControlClient {
     jobmanager: String,
     epoch: LeaderEpoch,
-    /// The cluster's version, as the leader has last announced it.
-    version: watch::Sender<ProtocolVersion>,
     incoming: Streaming<FromJobManager>,
     logs: mpsc::Sender<FromTaskManager>,
     components: ComponentClient,
@@ -93,10 +91,7 @@ impl ControlClient {
         let channel = connect_channel(options).await?;
         let hello = FromTaskManager::Hello { versions: options.versions, id: options.id.clone() };
         let (logs, log_answers) = mpsc::channel(LOG_ANSWERS_MAX);
-        let (version, current_version) = watch::channel(ProtocolVersion::default());
-        let messages = ReceiverStream::new(outbound)
-            .filter(move |message| is_understood(message, *current_version.borrow()))
-            .map(FromTaskManager::Message);
+        let messages = ReceiverStream::new(outbound).map(FromTaskManager::Message);
         let messages = messages.merge(ReceiverStream::new(log_answers));
         let outgoing = tokio_stream::once(hello).chain(messages);
 
@@ -113,10 +108,7 @@ impl ControlClient {
             };
             let mut incoming = answer.map_err(not_served)?.into_inner();
             match incoming.message().await {
-                Ok(Some(FromJobManager::Welcome { epoch, version: announced })) => {
-                    version.send_replace(announced);
-                    Ok((epoch, incoming))
-                }
+                Ok(Some(FromJobManager::Welcome { epoch, .. })) => Ok((epoch, incoming)),
                 Ok(Some(FromJobManager::Refused { reason })) => Err(ControlError::Refused { reason }),
                 Ok(Some(FromJobManager::NotLeader { leader })) => {
                     Err(ControlError::NotLeader { address: options.jobmanager.clone(), leader })
@@ -134,7 +126,7 @@ impl ControlClient {
         let jobmanager = options.jobmanager.clone();
         let heartbeat_timeout = options.heartbeat_timeout;
         let silent_at = Instant::now() + heartbeat_timeout;
-        Ok(Self { jobmanager, epoch, version, incoming, logs, components, heartbeat_timeout, silent_at })
+        Ok(Self { jobmanager, epoch, incoming, logs, components, heartbeat_timeout, silent_at })
     }
 
     /// Returns the epoch of the connected leader.
@@ -167,10 +159,7 @@ impl ControlClient {
                 Some(FromJobManager::Ask { request, question }) => {
                     return Ok(ControlEvent::Ask { request, question });
                 }
-                Some(FromJobManager::Alive) => {}
-                Some(FromJobManager::Welcome { version, .. }) => {
-                    self.version.send_replace(version);
-                }
+                Some(FromJobManager::Alive | FromJobManager::Welcome { .. }) => {}
                 Some(FromJobManager::Refused { reason }) => return Err(ControlError::Refused { reason }),
                 Some(FromJobManager::NotLeader { leader }) => {
                     return Err(ControlError::NotLeader { address: self.jobmanager.clone(), leader });
@@ -207,11 +196,6 @@ impl LogAnswers {
         // A connection that has ended needs no answer.
         let _ = self.0.send(FromTaskManager::Log { request, text }).await;
     }
-}
-
-/// Returns false for a hint that a leader of this version may not know, and would close the connection for.
-fn is_understood(message: &ToJobManager, version: ProtocolVersion) -> bool {
-    !matches!(message, ToJobManager::OutputPending { .. }) || version >= ProtocolVersion::PENDING_OUTPUT
 }
 
 async fn connect_channel(options: &ControlClientOptions) -> Result<Channel, ControlError> {

@@ -43,14 +43,6 @@ fn targets<'a>(layouts: &[Table], key: &[u8], change: &'a [u8]) -> Result<Vec<Ta
     for (number, layout) in layouts.iter().enumerate().rev() {
         let narrowed = layout.with_all_columns(change).ok_or_else(malformed)?;
         let identity = layout.row_identity(&narrowed).ok_or_else(malformed)?;
-        // Release 0.4 does not tell the sink the original columns.
-        if number == 0 && identity != key {
-            return Err(HostError::Failed(format!(
-                "the table \"{}\" has no key, so it can gain columns only when all processes run this release: finish \
-                 upgrading the cluster first",
-                layout.name
-            )));
-        }
         let sub_key = if number == 0 { &[][..] } else { &identity };
         targets.push(Target { state_key: state_key(key, sub_key), change: Cow::Owned(narrowed) });
     }

@@ -38,9 +38,7 @@ impl TenantNamedJobs {
         let replaces = declaration.running().map(|run| run.job);
         let request = self.request_of(name, to, replaces)?;
         self.dispatcher().quotas().check_state_beside(plan.from.as_deref()).await?;
-        if replaces.is_some() {
-            self.dispatcher().quotas().check_place()?;
-        } else if rules.checks_job_quota_first {
+        if replaces.is_none() && rules.checks_job_quota_first {
             self.dispatcher().quotas().check_room_for_job()?;
         }
         self.check_savepoint_dir(&request.options).await?;

@@ -81,9 +81,6 @@ impl TenantNamedJobs {
             .quotas()
             .check_state_beside(info.record.checkpoints.last().map(|newest| newest.folder.as_str()))
             .await?;
-        if was_running {
-            self.dispatcher().quotas().check_place()?;
-        }
         let (revision, earlier) = self.declaration_store().read(&name).await?;
         self.check_not_replaced(current.job).await?;
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
