@@ -10,7 +10,6 @@ mod lists;
 mod native;
 mod options;
 pub(crate) mod platforms;
-mod renamed;
 mod sandbox;
 mod security;
 mod tls;
@@ -27,7 +26,6 @@ pub(crate) use lists::{origins, parse_definitions, split_folders, split_roots};
 pub(crate) use native::{DRIVER, KUBERNETES_DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES, YARN_DRIVER};
 // A glob import, so that a new option needs no line here.
 pub(crate) use options::*;
-use renamed::{former_first, former_name, present_name};
 pub(crate) use sandbox::{COMPILE_CACHE, COMPILE_PREPARE};
 pub(crate) use security::{CHOSEN_LENGTH_MIN, is_loopback};
 
@@ -48,17 +46,17 @@ impl Configuration {
             let table = parse_toml(&file).map_err(|what| anyhow!("{} is not valid TOML: {what}", path.display()))?;
             let mut flat = Vec::new();
             flatten("", &toml::Value::Table(table), &mut flat);
-            for (key, value) in former_first(flat) {
+            for (key, value) in flat {
                 configuration.set(&key, value, &format!("the file {}", path.display()))?;
             }
         }
-        for key in OPTIONS.iter().flat_map(|spec| former_name(spec.key).into_iter().chain([spec.key])) {
+        for key in OPTIONS.iter().map(|spec| spec.key) {
             let name = environment_name(key);
             if let Some(value) = std::env::var(&name).ok().filter(|value| !is_service_link(&name, value)) {
                 configuration.set(key, value, &format!("the environment variable {name}"))?;
             }
         }
-        for (key, value) in former_first(parse_definitions(define)?) {
+        for (key, value) in parse_definitions(define)? {
             configuration.set(&key, value, "-D")?;
         }
         Ok(configuration)
@@ -66,7 +64,7 @@ impl Configuration {
 
     /// Validates and sets an option.
     pub(crate) fn set(&mut self, key: &str, value: String, origin: &str) -> Result<()> {
-        let spec = OPTIONS.iter().find(|spec| spec.key == present_name(key)).ok_or_else(|| {
+        let spec = OPTIONS.iter().find(|spec| spec.key == key).ok_or_else(|| {
             let known = suggestion(key, OPTIONS.iter().map(|spec| spec.key));
             let hint = known.map_or_else(|| ":".to_owned(), |known| format!("; did you mean \"{known}\"?"));
             anyhow!(
@@ -93,14 +91,9 @@ impl Configuration {
         if spec.is_secret && !text.is_empty() { "******" } else { text }
     }
 
-    /// Returns all options for display, by name. Former names are listed too, since clients look options up by them.
+    /// Returns all options for display, by name.
     pub(crate) fn all_shown(&self) -> Vec<(String, String)> {
-        let mut all = Vec::new();
-        for spec in OPTIONS.iter() {
-            let names = std::iter::once(spec.key).chain(former_name(spec.key));
-            all.extend(names.map(|name| (name.to_owned(), self.shown(spec).to_owned())));
-        }
-        all
+        OPTIONS.iter().map(|spec| (spec.key.to_owned(), self.shown(spec).to_owned())).collect()
     }
 
     /// Returns where an option was set.

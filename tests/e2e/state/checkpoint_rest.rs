@@ -106,8 +106,8 @@ async fn wrong_requests_are_refused_by_name() -> Result<()> {
 async fn the_settings_of_a_run_are_shown() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let options = ["--slots", "1", "-D", "execution.checkpointing.timeout=1 min"];
-    let former = vec![("MILLRACE_STATE_BACKEND_REDB_CACHE_SIZE".to_owned(), "7 gb".to_owned())];
-    let cluster = Cluster::start_in(folder.path(), &options, former)?;
+    let variables = vec![("MILLRACE_STATE_BACKEND_DISK_CACHE_SIZE".to_owned(), "7 gb".to_owned())];
+    let cluster = Cluster::start_in(folder.path(), &options, variables)?;
     let bundle = repository::bundle("faulty")?;
     let options = vec![("execution.checkpointing.mode", "AT_LEAST_ONCE"), ("state.backend.type", "disk")];
     let job = cluster.run(&bundle, Run { args: vec!["unbounded"], options, ..Run::default() }).await?;

@@ -84,7 +84,6 @@ async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Checkp
     };
     let state_backend = match tenant.state_backend(&job) {
         StateBackendKind::Hashmap => "HashMapStateBackend",
-        // Clients of earlier releases compare this name.
         StateBackendKind::Disk => "RedbStateBackend",
     };
     Ok(Json(CheckpointConfig {

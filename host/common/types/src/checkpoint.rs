@@ -85,9 +85,22 @@ pub enum StateBackendKind {
     /// In memory.
     #[default]
     Hashmap,
-    /// On the TaskManager's disk, so that state can exceed its memory. Messages keep the name that release 0.3 knows.
+    /// On the TaskManager's disk, so that state can exceed its memory. The name in messages is frozen.
     #[serde(rename = "redb")]
     Disk,
+}
+
+impl StateBackendKind {
+    pub const OPTION: &str = "state.backend.type";
+
+    /// Returns the backend that a value of the option names.
+    pub fn named(value: &str) -> Option<Self> {
+        match value.trim().to_ascii_lowercase().as_str() {
+            "hashmap" => Some(Self::Hashmap),
+            "disk" | "redb" | "rocksdb" | "forst" => Some(Self::Disk),
+            _ => None,
+        }
+    }
 }
 
 /// The owner of a state, and how it is redistributed when the parallelism changes.

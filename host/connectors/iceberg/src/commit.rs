@@ -77,7 +77,7 @@ impl Tables {
                     Err(error) => return Err(error.into()),
                 }
 
-                // Other sinks keep checkpoints that release 0.4 can restore during a rolling upgrade.
+                // Other sinks store no table states.
                 if (self.options.pause_tables || self.states.has_last_commit(&name))
                     && let Some((batch, set)) = sets.last()
                 {

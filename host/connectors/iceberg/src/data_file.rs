@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use super::schema::{Field, Schema};
 
-/// What begins a stored value. The value follows in postcard, and then its details in JSON. Release 0.4 ignores details
-/// and rejects the third prefix, so that one is used whenever the details affect the rows.
+/// What begins a stored value. The value follows in postcard, and then its details in JSON.
 const OF_APPENDS: &[u8] = b"";
-const OF_CHANGES: &[u8] = b"changes 1";
-const OF_DETAILED_CHANGES: &[u8] = b"changes 2";
+const OF_CHANGES: &[u8] = b"changes 2";
+/// Only read. The value is the same as after [`OF_CHANGES`].
+const OF_FORMER_CHANGES: &[u8] = b"changes 1";
 const OF_STATES: &[u8] = b"tables 1";
 
 fn encode(prefix: &[u8], value: &impl Serialize, details: &impl Serialize) -> Bytes {
@@ -31,11 +31,11 @@ fn decode<T: DeserializeOwned, D: DeserializeOwned + Default>(prefix: &[u8], byt
 }
 
 pub fn encode_changes(value: &impl Serialize, details: &Details) -> Bytes {
-    encode(if details.affect_rows() { OF_DETAILED_CHANGES } else { OF_CHANGES }, value, details)
+    encode(OF_CHANGES, value, details)
 }
 
 pub fn decode_changes<T: DeserializeOwned, D: DeserializeOwned + Default>(bytes: &[u8]) -> Option<(T, D)> {
-    decode(OF_CHANGES, bytes).or_else(|| decode(OF_DETAILED_CHANGES, bytes))
+    decode(OF_CHANGES, bytes).or_else(|| decode(OF_FORMER_CHANGES, bytes))
 }
 
 pub fn encode_appended(target: &Target, file: &DataFile, details: &Details) -> Bytes {
@@ -115,10 +115,6 @@ pub struct Details {
 }
 
 impl Details {
-    fn affect_rows(&self) -> bool {
-        self.has_staged_columns() || self.partial_rows.is_some() || self.signal.is_some()
-    }
-
     pub fn has_staged_columns(&self) -> bool {
         !self.staged_columns().is_empty()
     }
@@ -203,10 +199,6 @@ impl ChangeSet {
     pub fn work_files(&self) -> impl Iterator<Item = &String> {
         self.removed.iter().map(|keys| &keys.path).chain(self.details.partial_rows.iter().map(|rows| &rows.path))
     }
-
-    fn only_appends(&self) -> bool {
-        !self.truncates && self.removed.is_none()
-    }
 }
 
 /// What a committer has got between two barriers, in the order in which it applies.
@@ -217,19 +209,12 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Appends keep the form that earlier releases read.
     pub fn encode(&self) -> Bytes {
         let details: Vec<&Details> = self.sets.iter().map(|set| &set.details).collect();
-        if details.iter().any(|details| details.affect_rows()) {
-            return encode(OF_DETAILED_CHANGES, self, &details);
-        }
-        if !self.sets.iter().all(ChangeSet::only_appends) {
-            return encode(OF_CHANGES, self, &details);
-        }
-        let files: Vec<_> = self.sets.iter().map(|set| (&set.target, &set.files)).collect();
-        encode(OF_APPENDS, &(&self.id, files), &details)
+        encode(OF_CHANGES, self, &details)
     }
 
+    /// Also reads the form that a batch of appends has in checkpoints of earlier releases.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut batch, details): (Self, Vec<Details>) = decode_changes(bytes).or_else(|| {
             let ((id, files), details): ((_, Vec<_>), _) = decode(OF_APPENDS, bytes)?;

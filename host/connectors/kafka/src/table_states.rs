@@ -1,7 +1,6 @@
 //! What a sink with `pause-tables` remembers about each table across restarts, and its stored form in a checkpoint.
 //!
-//! The tables' topics follow the list of tables. Release 0.5 ignores those further bytes, so its TaskManagers can
-//! restore the state during a rolling upgrade.
+//! The tables' topics follow the list of tables.
 
 use bytes::Bytes;
 use millrace_connector_api::ConnectorError;

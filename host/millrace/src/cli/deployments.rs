@@ -63,7 +63,6 @@ pub(crate) enum DeploymentsAction {
         cluster: ClusterArgs,
     },
     /// Show a named job's status and versions.
-    #[command(alias = "status")]
     Describe(NamedJob),
     /// Print a named job's recent log and failures, across its versions.
     Logs(NamedJob),
@@ -94,7 +93,6 @@ pub(crate) enum DeploymentsAction {
         allow_non_restored_state: bool,
     },
     /// Stop a named job with a savepoint, until it is resumed.
-    #[command(alias = "stop")]
     Pause(NamedJob),
     /// Start a paused, stopped or failed job again from its state.
     Resume(NamedJob),

@@ -1,10 +1,9 @@
 //! The options of native mode, and the options that a JobManager passes to the TaskManagers that it starts.
 
 use anyhow::Result;
-use millrace_jobmanager::{WORKER_OPTIONS, WorkerOptions, portable_value};
+use millrace_jobmanager::{WORKER_OPTIONS, WorkerOptions};
 use millrace_types::Setting;
 
-use super::renamed::former_name;
 use super::{Configuration, checks, environment_name};
 
 pub(crate) const DRIVER: &str = "resourcemanager.driver";
@@ -63,24 +62,20 @@ impl Configuration {
         Ok(options)
     }
 
-    /// Returns the options that are set, in words that a process of the previous release knows too.
-    fn portable(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        self.values.iter().map(|(&key, (value, _))| (former_name(key).unwrap_or(key), portable_value(key, value)))
-    }
-
     /// Returns all options that are set as TOML, except the keys in `without`.
     pub(crate) fn to_toml(&self, without: &[&str]) -> String {
-        let set = self.portable().filter(|(key, _)| !without.contains(key));
+        let set = self.values.iter().filter(|(key, _)| !without.contains(key));
         let table: toml::Table =
-            set.map(|(key, value)| (key.to_owned(), toml::Value::String(value.to_owned()))).collect();
+            set.map(|(&key, (value, _))| (key.to_owned(), toml::Value::String(value.clone()))).collect();
         table.to_string()
     }
 
     /// Returns the options that are set as environment variables, except secrets and keys that begin as in `without`.
     pub(crate) fn to_public_variables(&self, without: &[&str]) -> Vec<(String, String)> {
         let is_secret = |key: &str| super::OPTIONS.iter().any(|spec| spec.key == key && spec.is_secret);
-        let set = self.portable().filter(|(key, _)| !is_secret(key) && !without.iter().any(|it| key.starts_with(it)));
-        set.map(|(key, value)| (environment_name(key), value.to_owned())).collect()
+        let set =
+            self.values.iter().filter(|(key, _)| !is_secret(key) && !without.iter().any(|it| key.starts_with(it)));
+        set.map(|(key, (value, _))| (environment_name(key), value.clone())).collect()
     }
 }
 

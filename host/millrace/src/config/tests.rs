@@ -75,23 +75,3 @@ fn the_command_line_wins_over_the_file_and_unknown_keys_are_named() {
     let error = format!("{:#}", Configuration::load(None, &["rest.port=x".to_owned()]).unwrap_err());
     assert!(error.contains("rest.port") && error.contains("whole number"), "{error}");
 }
-
-#[test]
-fn the_former_names_of_the_disk_backend_are_accepted_shown_and_passed_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("millrace.toml");
-    let file = "[state.backend]\ntype = 'disk'\nredb.cache-size = '1 mb'\ndisk.disk-per-task = '2 mb'\n";
-    std::fs::write(&path, file).unwrap();
-    let define = ["redb.disk-per-task=3 mb", "disk.memory-per-task=4 mb", "redb.memory-per-task=5 mb"];
-    let configuration = Configuration::load(Some(&path), &define.map(|text| format!("state.backend.{text}"))).unwrap();
-    let (shown, variables) = (configuration.all_shown(), configuration.to_public_variables(&[]));
-    let passed = toml::Value::Table(parse_toml(configuration.to_toml(&[]).as_bytes()).unwrap());
-    for (name, value) in [("cache-size", "1 mb"), ("disk-per-task", "3 mb"), ("memory-per-task", "4 mb")] {
-        let former = format!("state.backend.redb.{name}");
-        assert!(shown.contains(&(format!("state.backend.disk.{name}"), value.to_owned())), "{name}");
-        assert!(variables.contains(&(environment_name(&former), value.to_owned())), "{name}");
-        assert_eq!(passed[former.as_str()].as_str(), Some(value));
-        assert!(shown.contains(&(former, value.to_owned())), "{name}");
-    }
-    assert_eq!(passed[STATE_BACKEND].as_str(), Some("redb"));
-}

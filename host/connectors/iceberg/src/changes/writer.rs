@@ -339,7 +339,7 @@ impl Writer {
             return Err(unusable(name, format!("the catalog takes it for the table \"{other}\"")));
         }
 
-        // Other sinks keep checkpoints that release 0.4 can restore during a rolling upgrade.
+        // Other sinks store no table states.
         if self.keeps_states() || !staged.is_empty() {
             let known = self.states.known.entry(name.to_owned()).or_default();
             uuid.clone_into(&mut known.uuid);

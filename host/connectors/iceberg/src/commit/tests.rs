@@ -309,14 +309,17 @@ fn a_column_is_replaced_only_if_its_name_has_a_new_id() {
 }
 
 #[tokio::test]
-async fn a_batch_keeps_the_form_of_release_0_4_unless_its_details_affect_the_rows() {
+async fn a_batch_is_read_in_each_form_that_a_release_has_stored() {
+    use millrace_connector_file::stored::encode;
+
     let id = BatchId { run: "run".into(), attempt: 0, checkpoint: 1, made_at_ms: 0 };
-    let mut batch = Batch { id, sets: vec![TestTable::new().upsert(1)] };
-    let released = [b"changes 1", &millrace_connector_file::stored::encode(&batch)[..]].concat();
+    let batch = Batch { id, sets: vec![TestTable::new().upsert(1)] };
+    let set = &batch.sets[0];
+    let of_appends = encode(&(&batch.id, vec![(&set.target, &set.files)])).to_vec();
+    let of_changes = [b"changes 1", &encode(&batch)[..]].concat();
 
-    assert_eq!(Batch::decode(&released).unwrap().sets.len(), 1);
-    assert!(batch.encode().starts_with(&released));
-
-    batch.sets.push(ChangeSet::of_signal(NAME, crate::data_file::Signal::Begins));
-    assert!(batch.encode().starts_with(b"changes 2"));
+    for (stored, removes) in [(of_appends, false), (of_changes, true), (batch.encode().to_vec(), true)] {
+        let read = &Batch::decode(&stored).unwrap().sets[0];
+        assert_eq!((&read.target, read.files.len(), read.removed.is_some()), (&set.target, set.files.len(), removes));
+    }
 }

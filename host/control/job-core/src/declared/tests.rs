@@ -201,3 +201,18 @@ fn a_declaration_of_release_0_5_is_rewritten_unchanged_and_becomes_version_1() {
     assert_eq!(declaration.history.version_at(JOB, Timestamp(5)), Some(1));
     assert_eq!(declaration.history.version_at(JOB, Timestamp(35)), Some(2));
 }
+
+#[test]
+fn another_name_of_the_same_state_backend_is_no_change() {
+    let with =
+        |key: &str, value: &str| Version { options: [(key.to_owned(), value.to_owned())].into(), ..version(1, 1) };
+    let stored = with("state.backend.type", "redb");
+
+    let unchanged = with("state.backend.type", "disk");
+    assert!(stored.differences(&unchanged).is_empty() && stored.runs_like(&unchanged));
+
+    let in_memory = with("state.backend.type", "hashmap");
+    assert_eq!(stored.differences(&in_memory), ["state.backend.type: redb -> hashmap"]);
+    assert!(!stored.runs_like(&in_memory) && !stored.runs_like(&version(1, 1)));
+    assert!(!with("pipeline.name", "redb").runs_like(&with("pipeline.name", "disk")));
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_types::{BundleId, Digest, Timestamp};
+use millrace_types::{BundleId, Digest, StateBackendKind, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Bounds of the time in which a version has to complete a checkpoint, in milliseconds.
@@ -71,7 +71,7 @@ impl Version {
         };
         let parallelism = |version: &Self| version.parallelism.map(|number| number.to_string());
         compare("parallelism", parallelism(self), parallelism(to));
-        for key in self.options.keys().chain(to.options.keys()).collect::<BTreeSet<_>>() {
+        for key in self.changed_options(to) {
             compare(key, self.options.get(key).cloned(), to.options.get(key).cloned());
         }
         for name in self.env.keys().chain(to.env.keys()).collect::<BTreeSet<_>>() {
@@ -88,6 +88,19 @@ impl Version {
 
     /// Returns whether another version differs at most in code, arguments and variables, which can change at a barrier.
     pub fn runs_like(&self, other: &Self) -> bool {
-        (self.generation, self.parallelism, &self.options) == (other.generation, other.parallelism, &other.options)
+        (self.generation, self.parallelism) == (other.generation, other.parallelism)
+            && self.changed_options(other).is_empty()
+    }
+
+    /// Returns the options that mean something else in another version. A state backend has several names, and stored
+    /// versions can have `redb` where their users wrote `disk`.
+    fn changed_options<'a>(&'a self, to: &'a Self) -> BTreeSet<&'a String> {
+        let backend = |version: &Self| StateBackendKind::named(version.options.get(StateBackendKind::OPTION)?);
+        let has_same_backend = backend(self).is_some() && backend(self) == backend(to);
+
+        let keys = self.options.keys().chain(to.options.keys());
+        keys.filter(|key| self.options.get(*key) != to.options.get(*key))
+            .filter(|key| !(has_same_backend && *key == StateBackendKind::OPTION))
+            .collect()
     }
 }

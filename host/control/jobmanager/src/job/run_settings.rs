@@ -37,7 +37,7 @@ const DISCARD_SEED: &str = "sandbox.discard-instances.seed";
 pub(crate) const CHECKPOINT_DIR: &str = "execution.checkpointing.dir";
 pub(crate) const SAVEPOINT_DIR: &str = "execution.checkpointing.savepoint-dir";
 const INLINE_MAX: &str = "execution.checkpointing.data-inline-threshold";
-const STATE_BACKEND: &str = "state.backend.type";
+const STATE_BACKEND: &str = StateBackendKind::OPTION;
 const LOCAL_BACKUP: &str = "execution.checkpointing.local-backup.enabled";
 const FROM_LOCAL: &str = "execution.state-recovery.from-local";
 /// The option that names the savepoint or retained checkpoint that a run starts from.
@@ -547,11 +547,8 @@ pub(crate) fn portable_options(mut options: BTreeMap<String, String>) -> BTreeMa
 }
 
 pub fn state_backend(value: &str) -> Result<StateBackendKind, String> {
-    match value.trim().to_ascii_lowercase().as_str() {
-        "hashmap" => Ok(StateBackendKind::Hashmap),
-        "disk" | "redb" | "rocksdb" | "forst" => Ok(StateBackendKind::Disk),
-        _ => Err("write hashmap for state in memory, or disk for state on disk".to_owned()),
-    }
+    StateBackendKind::named(value)
+        .ok_or_else(|| "write hashmap for state in memory, or disk for state on disk".to_owned())
 }
 
 #[cfg(test)]
