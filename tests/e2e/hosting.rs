@@ -19,6 +19,6 @@ mod quotas;
 mod signing_up;
 mod tenants;
 mod tokens;
+mod upgraded_tokens;
 mod usage;
-mod waived_tokens;
 mod walk;

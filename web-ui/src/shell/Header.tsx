@@ -34,7 +34,6 @@ export function Header({ current }: { current: string }) {
         <Connection />
         <SchemeToggle />
       </header>
-      {session?.["tokens-waived"] === true && <OpenBar />}
       <LostBar />
     </>
   );
@@ -58,15 +57,6 @@ function Connection() {
     <span className="connection" data-testid="connection" data-state={label.toLowerCase()} title={meaning} role="status">
       <span className={`dot ${tone}`} aria-hidden="true" /> {label}
     </span>
-  );
-}
-
-function OpenBar() {
-  return (
-    <div className="openbar" role="status" data-testid="tokens-waived">
-      <strong>This cluster requires no tokens.</strong> Its data is from a release without authentication, so anyone who can reach it is an admin. <code>millrace token create --role admin</code> creates the first token, and from then on all
-      clients need one.
-    </div>
   );
 }
 

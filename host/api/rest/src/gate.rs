@@ -180,8 +180,7 @@ impl Gate {
     }
 
     async fn lead(&self, services: &Arc<Services>, mut request: Request) -> Response {
-        let checks_tokens = self.options.authentication && !services.access.waives_tokens();
-        if request.headers().contains_key(NEEDS_TOKEN) && !checks_tokens {
+        if request.headers().contains_key(NEEDS_TOKEN) && !self.options.authentication {
             let text =
                 "this JobManager requires tokens, but its leader does not: give all members the same security options";
             return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
@@ -280,7 +279,7 @@ impl Gate {
         // The relay sends the body at once. A leader that expected it to wait would refuse it by closing the connection.
         parts.headers.remove(header::EXPECT);
         parts.headers.insert(FORWARDED, HeaderValue::from_static("1"));
-        if self.options.authentication && self.options.has_credentials {
+        if self.options.authentication {
             parts.headers.insert(NEEDS_TOKEN, HeaderValue::from_static("1"));
         }
         let mut lead = self.lead.clone();

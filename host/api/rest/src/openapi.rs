@@ -245,7 +245,6 @@ mod tests {
             listen: String::new(),
             postgres_listen: None,
             authentication: true,
-            has_credentials: false,
             oidc: None,
             tls: RestTls::default(),
             audit: None,

@@ -18,10 +18,8 @@ pub struct RestOptions {
     pub postgres_listen: Option<String>,
     /// A path that requests may begin with, such as `/millrace`; or empty.
     pub path_prefix: String,
-    /// Whether clients need a token, unless the cluster waives them: Millrace's `security.authentication.enabled`.
+    /// Whether clients need a token: Millrace's `security.authentication.enabled`.
     pub authentication: bool,
-    /// Whether the operator has asked for tokens. No request that this process forwards is then served without one.
-    pub has_credentials: bool,
     /// An identity provider whose tokens are accepted in addition to the cluster's own.
     pub oidc: Option<Oidc>,
     /// The certificate of the server.

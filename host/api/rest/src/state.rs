@@ -24,12 +24,7 @@ pub(crate) struct RestState {
 }
 
 impl RestState {
-    /// Returns whether the server would require tokens, were the cluster not from a release without them.
-    pub(crate) fn waives_tokens(&self) -> bool {
-        self.options.authentication && self.services.access.waives_tokens()
-    }
-
     pub(crate) fn requires_tokens(&self) -> bool {
-        self.options.authentication && !self.services.access.waives_tokens()
+        self.options.authentication
     }
 }

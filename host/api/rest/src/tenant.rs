@@ -202,7 +202,6 @@ pub(crate) async fn loses_access(state: RestState, by: Principal, token: Option<
             (Some(token), Some(_), _) => state.services.access.refuses(&token).await,
             // Identity providers do not report revoked tokens.
             (_, _, Some(end)) => tokio::time::sleep(Duration::from_millis(end.since_ms(now()))).await,
-            (None, ..) if state.options.authentication => state.services.access.ends_waiver().await,
             _ => std::future::pending().await,
         }
     };

@@ -18,9 +18,6 @@ pub struct SessionInfo {
     pub role: Role,
     /// Whether the cluster requires tokens. If it does not, every caller is an admin.
     pub authentication: bool,
-    /// Whether the cluster is open to the network only because its data is from a release without tokens.
-    #[serde(default)]
-    pub tokens_waived: bool,
 }
 
 /// `GET /session/provider`.

@@ -19,8 +19,7 @@ pub(crate) async fn run(options: Token) -> Result<()> {
             let expires_in_seconds = expires_in.map(|span| span.div_ceil(1_000));
             let client = client(&cluster)?;
 
-            // This comes first, because the first token can turn authentication on.
-            let ignores_tokens = client.session().await.is_ok_and(|it| !it.authentication && !it.tokens_waived);
+            let ignores_tokens = client.session().await.is_ok_and(|it| !it.authentication);
             let created = client.create_token(&NewToken { role, stream, name, expires_in_seconds }).await?;
             if ignores_tokens {
                 eprintln!("{TOKENS_IGNORED}");

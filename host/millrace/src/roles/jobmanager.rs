@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use millrace_connector_api::AccessPolicy;
 use millrace_jobmanager::{JobManager, Lead, Services};
-use millrace_metadata::{MetadataHandle, MetadataService};
+use millrace_metadata::MetadataService;
 use millrace_platforms::processes::{MemberNote, MemberSupervisor};
 use millrace_rest::{RestOptions, RestServer};
 use millrace_sandbox::Sandbox;
@@ -130,8 +130,6 @@ pub(crate) struct Core {
     pub(crate) blobs: BlobStore,
     pub(crate) sandbox: Sandbox,
     metadata: MetadataService,
-    metadata_handle: MetadataHandle,
-    has_credentials: bool,
     has_default_quotas: bool,
 }
 
@@ -174,10 +172,9 @@ impl Core {
             // The only TaskManager runs in this process. A busy machine may delay its heartbeats, but it is never lost.
             options.resources.heartbeat_timeout_ms = NEVER_MS;
         }
-        let has_credentials = options.has_credentials;
         let has_default_quotas = !options.default_quotas.is_empty();
-        let job_manager = JobManager::start(options, handle.clone(), blobs.clone(), sandbox.clone());
-        Ok(Self { job_manager, blobs, sandbox, metadata, metadata_handle: handle, has_credentials, has_default_quotas })
+        let job_manager = JobManager::start(options, handle, blobs.clone(), sandbox.clone());
+        Ok(Self { job_manager, blobs, sandbox, metadata, has_default_quotas })
     }
 
     /// Waits until this process leads. Returns `None` if it was told to stop, and an error if the metadata service
@@ -221,7 +218,7 @@ impl Core {
 
     async fn announce_tokens(&self, asks_for_tokens: bool) -> Infallible {
         if asks_for_tokens {
-            tokens::announce(&self.job_manager, &self.metadata_handle, self.has_credentials).await;
+            tokens::announce(&self.job_manager).await;
         }
         std::future::pending().await
     }

@@ -73,7 +73,6 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     Ok(RestOptions {
         authentication: configuration.asks_for_tokens(&listen)?,
         postgres_listen: configuration.postgres_listen(&listen, tls.is_enabled())?,
-        has_credentials: configuration.has_credentials()?,
         audit: configuration.audit_log()?,
         path_prefix: path_prefix(configuration.text(config::REST_PREFIX))?,
         oidc: configuration.oidc()?,

@@ -37,7 +37,6 @@ export function NewTokenDialog({ stream, onClose }: { stream?: string; onClose: 
           onChange={(event) => setRole(event.currentTarget.value as Role)} />
       )}
       <NativeSelect label="Expires" data={LIFETIMES} value={lifetime} onChange={(event) => setLifetime(event.currentTarget.value)} />
-      {session?.["tokens-waived"] === true && <p className="banner tone-warn">After its first token, this cluster requires one from every client, also from this page.</p>}
     </FormDialog>
   );
 }

@@ -37,12 +37,7 @@ pub(super) fn routes() -> ApiRouter<RestState> {
 
 fn session_info(state: &RestState, principal: Principal) -> SessionInfo {
     let Principal { tenant, role, .. } = principal;
-    SessionInfo {
-        tenant: tenant.to_string(),
-        role,
-        authentication: state.requires_tokens(),
-        tokens_waived: state.waives_tokens(),
-    }
+    SessionInfo { tenant: tenant.to_string(), role, authentication: state.requires_tokens() }
 }
 
 /// `GET /session`.

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use millrace_metadata_core::{Command, Creator, Response, TokenRecord, TokenRule, TokenScope};
+use millrace_metadata_core::{Command, Creator, Response, TokenRecord, TokenScope};
 use millrace_storage::digest_of;
 use millrace_types::{Digest, Role, TenantId, Timestamp, TokenId};
 
@@ -86,17 +86,6 @@ impl AccessControl {
         };
         let TokenRecord { tenant, role, expires_at, scope, .. } = (**known).clone();
         Some(Principal { tenant, role, token: id, subject, expires_at, scope })
-    }
-
-    /// Returns whether the cluster is from a release without tokens, and has never had one.
-    pub fn waives_tokens(&self) -> bool {
-        self.records.state().token_rule() == TokenRule::Waived
-    }
-
-    /// Waits until the cluster no longer waives tokens.
-    pub async fn ends_waiver(&self) {
-        let mut states = self.records.watch();
-        while self.waives_tokens() && states.changed().await.is_some() {}
     }
 
     /// Refuses the users of a suspended tenant. An admin can still act for it.
