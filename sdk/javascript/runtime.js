@@ -24,9 +24,7 @@ import { updateVariables } from "./runtime/variables.js";
 /**
  * @typedef {object} Functions
  * @property {(context: string, host: object) => string} build
- * @property {(number: number, input: string, host: object) => string} call
- * @property {(number: number, input: import("./application.js").Input, host: object) => string | ArrayBuffer} [callParsed]
- *   SDKs up to release 0.5 lack it.
+ * @property {(number: number, input: import("./application.js").Input, host: object) => string | ArrayBuffer} callParsed
  */
 
 const HOST = { request: engine.request, wait };
@@ -74,6 +72,7 @@ export function build() {
     if (files?.[ONLY_LOAD]) return emptyPlan(context.hasExactValues);
 
     functions = /** @type {Functions} */ (applicationOf(exported));
+    if (!functions.callParsed) throw new Error("the project's SDK is too old for this runtime: run `millrace update-sdk`, and rebuild");
     const host = { ...HOST, isTest: Boolean(JSON.parse(readText(SETTINGS) ?? "{}").test) };
     const plan = functions.build(JSON.stringify(context), host);
     finishTurn();
@@ -89,8 +88,6 @@ export function build() {
 
 /** @param {Functions} application @param {number} number */
 function answer(application, number) {
-  if (!application.callParsed) return application.call(number, engine.inputText(), HOST);
-
   const input = engine.readInput();
   return application.callParsed(number, { parsed: input[0], hasTags: input[1], text: engine.inputText }, HOST);
 }

@@ -29,45 +29,42 @@ enum Outcome {
 }
 use Outcome::{Fails, Finishes, FinishesAfterAGoodFirst, MayFail};
 
-/// The kind of window, its function, and the outcomes with today's SDK and with that of 0.3. `+` adds a merge.
-const CASES: [(&str, &str, [Outcome; 2]); 30] = [
-    ("running", "reduce", [FinishesAfterAGoodFirst, FinishesAfterAGoodFirst]),
-    ("tumbling", "reduce", [Finishes, Finishes]),
-    ("session", "fold", [Finishes, MayFail]),
-    ("count", "process", [Finishes, Finishes]),
-    ("running", "fold", [Finishes, Finishes]),
-    ("tumbling", "fold", [Finishes, Finishes]),
-    ("tumbling", "process", [Finishes, Finishes]),
-    ("late", "reduce", [Finishes, Finishes]),
-    ("sliding", "fold", [Finishes, Finishes]),
-    ("sliding", "fold+", [Finishes, Finishes]),
-    ("sliding", "reduce", [Finishes, MayFail]),
-    ("sliding", "reduce+", [Finishes, MayFail]),
-    ("sliding", "process", [Finishes, Finishes]),
-    ("session", "fold+", [Finishes, MayFail]),
-    ("session", "reduce", [Finishes, MayFail]),
-    ("session", "reduce+", [Finishes, MayFail]),
-    ("session", "process", [MayFail, MayFail]),
-    ("count", "fold", [Finishes, Finishes]),
-    ("count", "reduce", [Finishes, Finishes]),
-    ("count", "several", [Finishes, Finishes]),
-    ("end", "fold", [Finishes, Finishes]),
-    ("end", "reduce", [Finishes, Finishes]),
-    ("end", "process", [Finishes, Finishes]),
-    ("tumbling", "alike", [Fails, Fails]),
-    ("tumbling", "ended", [Fails, Fails]),
-    ("count", "few", [Fails, Fails]),
-    ("slidingCount", "fold", [Finishes, MayFail]),
-    ("slidingCount", "reduce", [FinishesAfterAGoodFirst, MayFail]),
-    ("pairs", "marked", [Fails, Fails]),
-    ("growing", "several", [Fails, Fails]),
+/// The kind of window, its function, and the outcome. `+` adds a merge.
+const CASES: [(&str, &str, Outcome); 30] = [
+    ("running", "reduce", FinishesAfterAGoodFirst),
+    ("tumbling", "reduce", Finishes),
+    ("session", "fold", Finishes),
+    ("count", "process", Finishes),
+    ("running", "fold", Finishes),
+    ("tumbling", "fold", Finishes),
+    ("tumbling", "process", Finishes),
+    ("late", "reduce", Finishes),
+    ("sliding", "fold", Finishes),
+    ("sliding", "fold+", Finishes),
+    ("sliding", "reduce", Finishes),
+    ("sliding", "reduce+", Finishes),
+    ("sliding", "process", Finishes),
+    ("session", "fold+", Finishes),
+    ("session", "reduce", Finishes),
+    ("session", "reduce+", Finishes),
+    ("session", "process", MayFail),
+    ("count", "fold", Finishes),
+    ("count", "reduce", Finishes),
+    ("count", "several", Finishes),
+    ("end", "fold", Finishes),
+    ("end", "reduce", Finishes),
+    ("end", "process", Finishes),
+    ("tumbling", "alike", Fails),
+    ("tumbling", "ended", Fails),
+    ("count", "few", Fails),
+    ("slidingCount", "fold", Finishes),
+    ("slidingCount", "reduce", FinishesAfterAGoodFirst),
+    ("pairs", "marked", Fails),
+    ("growing", "several", Fails),
 ];
 
-/// A default run has the first cases, and with today's SDK every third of the others.
+/// A default run has the first cases, and every third of the others.
 const FIRST_CASES: usize = 4;
-
-/// The bundle of 0.3 has no sliding count windows.
-const RELEASED_CASES: usize = 26;
 
 /// Runs a job to its end. Returns whether it has finished, and the records that it has skipped.
 async fn run(user: &User, bundle: &Path, args: Vec<&str>) -> Result<(Result<(), String>, Vec<Value>)> {
@@ -123,15 +120,13 @@ async fn follows_the_model(
     Ok(())
 }
 
-async fn all_follow_the_model(hosted: &Hosted, bundle: &Path, is_released: bool) -> Result<()> {
-    let count = if is_released { RELEASED_CASES } else { CASES.len() };
-    let is_run = |at: &usize| is_acceptance() || *at < FIRST_CASES || (!is_released && at % 3 == 2);
+async fn all_follow_the_model(hosted: &Hosted, bundle: &Path) -> Result<()> {
+    let is_run = |at: &usize| is_acceptance() || *at < FIRST_CASES || at % 3 == 2;
     let first = std::env::var("MILLRACE_SEED").map_or(Ok(0), |seed| seed.parse())?;
     let user = hosted.tenant("windows").await?;
     let mut faults = Vec::new();
     for seed in first..first + if is_acceptance() { 4 } else { 1 } {
-        for (kind, function, outcomes) in (0..count).filter(is_run).map(|at| CASES[at]) {
-            let case = (kind, function, outcomes[usize::from(is_released)]);
+        for case @ (kind, function, _) in (0..CASES.len()).filter(is_run).map(|at| CASES[at]) {
             let result = follows_the_model(&user, bundle, case, seed).await;
             faults.extend(result.err().map(|error| format!("MILLRACE_SEED={seed}, {kind} {function}: {error:#}")));
             user.delete("/streams/out").await?;
@@ -181,7 +176,7 @@ async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> 
     let build = |source: String| std::fs::write(project.folder.join("app.js"), source).map(|()| project.build());
     let (bundle, renamed) = (hosted.folder.path().join("windows.mrb"), source.replace("\"Balance\"", "\"Account\""));
     std::fs::rename(build(source)??, &bundle)?;
-    all_follow_the_model(&hosted, &bundle, false).await?;
+    all_follow_the_model(&hosted, &bundle).await?;
     only_the_item_without_a_key_is_skipped(&hosted, &bundle).await?;
     a_record_that_needs_state_is_not_skipped_for_a_fault_of_that(&hosted, &bundle).await?;
     upgrades::records_before_a_barrier_are_folded_by_the_old_code(&hosted, &bundle).await?;
@@ -192,8 +187,25 @@ async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> 
     upgrades::code_that_cannot_read_the_state_is_refused(&hosted, &bundle, &build(renamed)??).await
 }
 
+/// Such a bundle passes a whole window to its function as one row, and cannot list the records that wait.
 #[tokio::test]
-async fn so_is_a_job_that_was_built_by_release_0_3() -> Result<()> {
-    all_follow_the_model(&Hosted::start(&[])?, &repository::root().join("tests/released/f6bced36/windows.mrb"), true)
-        .await
+async fn a_failing_window_of_release_0_3_stops_the_job_and_asks_for_a_rebuild() -> Result<()> {
+    let hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("windows").await?;
+    let bundle = repository::root().join("tests/released/f6bced36/windows.mrb");
+    let record = |id: u32, cents: &str| format!(r#"{{"id":{id},"key":"a","at":{id},"cents":{cents}}}"#);
+    let with_second = |cents: &str| [record(1, "1"), record(2, cents), record(3, "1"), record(4, "1")].join("\n");
+
+    user.put("/files/in", with_second(r#""n/a""#)).await?.ok()?;
+    for (kind, function) in [("tumbling", "process"), ("tumbling", "fold"), ("count", "process"), ("count", "reduce")] {
+        let (end, skipped) = run(&user, &bundle, vec!["--kind", kind, "--function", function]).await?;
+        let failure = end.err().with_context(|| format!("{kind} {function} has finished, and skipped {skipped:?}"))?;
+        ensure!(failure.contains("a bad record") && failure.contains("rebuild"), "{kind} {function}: {failure}");
+        ensure!(skipped.is_empty(), "{kind} {function} has skipped {skipped:?}");
+    }
+
+    user.put("/files/in", with_second("1")).await?.ok()?;
+    let (end, _) = run(&user, &bundle, vec!["--kind", "tumbling", "--function", "process"]).await?;
+    assert_eq!((end, records(&user, "out").await?), (Ok(()), vec!["a 0-100 4".to_owned()]));
+    Ok(())
 }

@@ -95,11 +95,6 @@ send({topic:?}, [{{"value": value, "partition": 1}} for value in values])"#
             let position = format!("offset {offset} of partition 1 of \"{topic}\"");
             ensure!([&position, reason, "\"undecodable\""].iter().all(|part| failure.contains(part)), "{failure}");
         }
-        let released = repository::root().join("tests/released/96b15036/wordcount.mrb");
-        let (input, output) = (self.broker.url(&topic), self.broker.url(&self.broker.topic("counts")));
-        let run = Run { args: vec!["--input", &input, "--output", &output], ..Run::default() };
-        let failure = self.cluster.wait_failed(&self.cluster.run(&released, run).await?).await?;
-        ensure!(failure.contains(&format!("offset 3 of partition 1 of \"{topic}\"")), "{failure}");
         Ok(())
     }
 

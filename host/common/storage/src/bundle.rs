@@ -22,7 +22,7 @@ use archive::{Archive, is_zip};
 pub use error::BundleError;
 pub use files::{ComponentFiles, normalize_path, select_paths};
 pub use limits::BundleLimits;
-pub use sources::{SOURCE_MARKER, is_generated_for_source, is_in_node_modules};
+pub use sources::{SOURCE_MARKER, is_generated_for_source};
 pub use wasm::EMPTY_COMPONENT;
 use wasm::Preamble;
 pub use write::write_bundle;

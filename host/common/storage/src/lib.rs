@@ -30,8 +30,8 @@ pub use access::StorageAccess;
 pub use blob_store::{BlobStore, StorageError, StoredRuntime};
 pub use bundle::{
     Bundle, BundleError, BundleLimits, Component, ComponentFiles, EMPTY_COMPONENT, HandMade, MANIFEST_FILE,
-    SOURCE_MARKER, content_digest, is_generated_for_source, is_in_node_modules, normalize_path, read_bundle,
-    read_manifest, select_paths, unpacked_bytes, write_bundle,
+    SOURCE_MARKER, content_digest, is_generated_for_source, normalize_path, read_bundle, read_manifest, select_paths,
+    unpacked_bytes, write_bundle,
 };
 pub use checkpoint::{
     CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile, StoredObject,

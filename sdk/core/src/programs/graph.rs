@@ -140,7 +140,6 @@ impl Builder<'_> {
             ok_statuses: options.ok_statuses.clone(),
             // In all other cases, the number of answers shows whether the program has read everything.
             must_read_all: matches!(options.mode, Mode::Lines) && step.function.is_empty(),
-            has_tmp_and_zones: step.has_tmp_and_zones,
         }
     }
 

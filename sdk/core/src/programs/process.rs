@@ -16,7 +16,6 @@ pub struct Command {
     pub function: String,
     pub ok_statuses: Vec<u8>,
     pub must_read_all: bool,
-    pub has_tmp_and_zones: bool,
 }
 
 /// The host's function `process.run`, or a test's replacement.

@@ -22,9 +22,6 @@ pub(super) struct Step {
     pub writes_lines: bool,
     /// Whether an earlier operator generates watermarks.
     pub has_watermarks: bool,
-    /// False for the jobs of release 0.5, whose programs must keep seeing the same files and variables.
-    #[serde(default)]
-    pub has_tmp_and_zones: bool,
     /// The id of the step's first operator in the job's graph.
     pub first_node: u32,
     /// The id of its second operator. Any further operators follow directly.

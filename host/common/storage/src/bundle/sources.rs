@@ -45,7 +45,7 @@ pub(super) fn entry_file_of(archive: &Archive<'_>) -> Result<&'static str, Bundl
 }
 
 /// Returns whether a file belongs to a package that npm has installed.
-pub fn is_in_node_modules(path: &str) -> bool {
+fn is_in_node_modules(path: &str) -> bool {
     directories_of(path).any(|name| name == "node_modules")
 }
 

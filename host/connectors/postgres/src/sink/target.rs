@@ -32,7 +32,7 @@ pub struct Target {
     pub key: Vec<usize>,
     /// Whether only the last of a key's upserts has to be applied. Triggers and further constraints could tell.
     pub merges: bool,
-    /// Whether the sink has an owner. Only then may parts have forms that release 0.4 cannot read.
+    /// Whether the sink has an owner.
     pub is_mirrored: bool,
     pub described: Instant,
     ignores_unknown_fields: bool,

@@ -4,14 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use millrace_metadata_core::MetadataState;
-use millrace_sandbox::{add_files, bind_runtime, bound_runtime, is_thin, split_files};
+use millrace_sandbox::{bind_runtime, bound_runtime, is_thin};
 use millrace_storage::{
-    Bundle, BundleLimits, Component, ComponentSpec, Runtime, SOURCE_MARKER, SdkVersion, StoredRuntime, digest_of,
-    is_generated_for_source, is_in_node_modules,
+    Bundle, BundleLimits, Component, ComponentSpec, Runtime, SdkVersion, StoredRuntime, digest_of,
+    is_generated_for_source,
 };
-use millrace_types::{ALL_GRANTED_HOSTS, Digest, Failure, JobId, TenantId};
+use millrace_types::{ALL_GRANTED_HOSTS, Digest, JobId, TenantId};
 
 use crate::error::DispatcherError;
 use crate::planning::runtime_store::current_runtime;
@@ -70,10 +69,9 @@ impl Binder {
         let mut runs_ordinary_code = false;
         for ((name, component), spec) in bundle.components.iter_mut().zip(bundle.manifest.components.values()) {
             if is_thin(&component.bytes) {
-                let bytes = self.as_stored_by_older_release(&component.bytes)?.unwrap_or(component.bytes.clone());
-                let runtime = self.choose(name, spec, &bytes)?;
+                let runtime = self.choose(name, spec, &component.bytes)?;
                 runs_ordinary_code = runtime.sdk_version >= SdkVersion::RUNS_ORDINARY_CODE;
-                *component = Component::new(bind_runtime(&bytes, runtime.digest).into());
+                *component = Component::new(bind_runtime(&component.bytes, runtime.digest).into());
             }
         }
 
@@ -85,22 +83,6 @@ impl Binder {
 
         repack(&mut bundle, false, limits).map_err(|error| rejected(&error))?;
         Ok(bundle)
-    }
-
-    /// Release 0.6 left `node_modules` out of uploaded source. Returns a component without them, if the tenant has that.
-    fn as_stored_by_older_release(&self, component: &Bytes) -> Result<Option<Bytes>, Failure> {
-        let (code, files) = split_files(component)?;
-        if !files.contains_key(SOURCE_MARKER) || !files.keys().any(|path| is_in_node_modules(path)) {
-            return Ok(None);
-        }
-
-        let own_files = files.into_iter().filter(|(path, _)| !is_in_node_modules(path));
-        let mut without_packages = code.to_vec();
-        add_files(&mut without_packages, &own_files.map(|(path, content)| (path, content.to_vec())).collect())?;
-
-        let mut older = self.stored.iter().filter(|runtime| runtime.sdk_version < SdkVersion::RUNS_ORDINARY_CODE);
-        let is_known = older.any(|runtime| self.was_bound(&without_packages, runtime.digest));
-        Ok(is_known.then(|| without_packages.into()))
     }
 
     fn choose(&self, name: &str, spec: &ComponentSpec, component: &[u8]) -> Result<&StoredRuntime, DispatcherError> {
@@ -208,12 +190,8 @@ mod tests {
     }
 
     #[test]
-    fn source_of_an_older_release_gets_http_and_its_packages_only_with_a_newer_runtime() {
-        let upload = |attached: &[&str]| {
-            let attached = attached.iter().map(|path| ((*path).to_owned(), Bytes::new())).collect();
-            let upload = BundleUpload { attached, ..BundleUpload::new("app.js", "a".into()) };
-            upload.into_bundle(&BundleLimits::default()).unwrap().0
-        };
+    fn source_gets_http_only_with_a_runtime_for_ordinary_code() {
+        let upload = || BundleUpload::new("app.js", "a".into()).into_bundle(&BundleLimits::default()).unwrap().0;
         let newer = StoredRuntime { language: Runtime::Javascript, ..runtime(2) };
         let older = StoredRuntime { language: Runtime::Javascript, sdk_version: "0.6".parse().unwrap(), ..runtime(1) };
         let bind = |bundle, stored: &[&StoredRuntime], kept| {
@@ -223,18 +201,14 @@ mod tests {
         let kept = |runtime: &StoredRuntime, bundle: &Bundle| {
             Some(Bound::from([(runtime.digest, BTreeSet::from([bundle.components["app"].digest]))]))
         };
-        let with_package = upload(&["node_modules/zod/index.js"]);
 
-        let first = bind(upload(&[]), &[&older], None);
+        let first = bind(upload(), &[&older], None);
         assert!(first.manifest.capabilities.http.is_empty());
-        assert_eq!(bind(with_package.clone(), &[&older, &newer], kept(&older, &first)), first);
+        assert_eq!(bind(upload(), &[&older, &newer], kept(&older, &first)), first);
 
         let rebound = bind(first, &[&older, &newer], None);
         assert_eq!(rebound.manifest.capabilities.http, [ALL_GRANTED_HOSTS]);
-        assert_eq!(bind(upload(&[]), &[&older, &newer], kept(&newer, &rebound)), rebound);
-
-        // A user who has forgotten the packages adds them now.
-        assert_ne!(bind(with_package, &[&older, &newer], kept(&newer, &rebound)), rebound);
+        assert_eq!(bind(upload(), &[&older, &newer], kept(&newer, &rebound)), rebound);
     }
 
     #[test]

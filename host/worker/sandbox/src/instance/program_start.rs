@@ -12,7 +12,6 @@ pub struct ProgramStart {
     pub node: NodeId,
     /// The program's name, followed by its arguments.
     pub args: Vec<String>,
-    pub has_tmp_and_zones: bool,
 }
 
 impl<H: OperatorHost> OperatorInstance<H> {
@@ -27,7 +26,6 @@ impl<H: OperatorHost> OperatorInstance<H> {
             function: String::new(),
             ok_statuses: Vec::new(),
             must_read_all: true,
-            has_tmp_and_zones: start.has_tmp_and_zones,
         };
 
         let started = self.guest.begin("start", Some(start.node))?;

@@ -34,18 +34,13 @@ impl Start<'_> {
     /// Returns the names and values of the process's environment variables.
     pub(super) fn variables(&self) -> Vec<(String, String)> {
         let mut defaults = vec![PROTOCOL_VARIABLE];
-        if self.command.has_tmp_and_zones {
-            defaults.extend(ZONE_VARIABLES);
-        }
+        defaults.extend(ZONE_VARIABLES);
         self.adapter.environment.all_variables(&defaults, &self.limits.grants)
     }
 
     /// Returns the process's files. What it writes counts against `limiter`.
     pub(super) fn tree(&self, limiter: &Limiter) -> Tree {
         let mut tree = Tree::read_only(self.adapter.tree.attached.clone());
-        if !self.command.has_tmp_and_zones {
-            return tree;
-        }
 
         // Some interpreters embed a `/usr` of their own, which hides ours unless a longer path is open.
         tree.preopens = &["/", ZONES];

@@ -8,7 +8,6 @@ mod capturing;
 mod careful;
 mod examples;
 mod handover;
-mod legacy;
 mod program_start;
 mod resting;
 mod retrying;
@@ -51,6 +50,9 @@ use crate::run::state::Effort;
 use crate::run::state_check::StoredSegment;
 use crate::run::stored_watermarks::RestoredWatermarks;
 
+/// The name of the operator to which the windows of `sdk/core` hand their contents. Users cannot rename it.
+const WINDOW_FUNCTION: &str = "Window Function";
+
 /// The settings for opening each instance of a segment.
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
@@ -92,7 +94,14 @@ impl GuestPlan {
 
     /// Returns whether the component is built on `sdk/core`, as those of all SDKs but Rust's are.
     fn has_core(&self) -> bool {
-        self.component.reads_stored_state() || legacy::has_core(&self.component)
+        self.component.reads_stored_state() || self.has_opaque_core()
+    }
+
+    /// Returns whether the component's `sdk/core` is from before `sdk/wit/diagnostics`. The host cannot see into its
+    /// windows, so a failure in one is never blamed on a record.
+    fn has_opaque_core(&self) -> bool {
+        !self.component.explains_failures()
+            && self.component.info().imports.iter().any(|name| name.starts_with("millrace:app/files@"))
     }
 
     pub(crate) fn is_program(&self) -> bool {
@@ -124,12 +133,6 @@ impl GuestPlan {
         let mut edges = self.edges.iter().filter(|edge| edge.source == node && edge.source_port == 0);
         let first = edges.next()?;
         edges.next().is_none().then_some(first.target)
-    }
-
-    /// Returns a record in a form that a node's function sees in the call that delivers it.
-    fn seen_at_once(&self, node: NodeId, payload: &Bytes) -> Bytes {
-        let is_put_off = legacy::has_core(&self.component) && self.window_functions.contains_key(&node);
-        if is_put_off { legacy::padded_to_fold(payload) } else { payload.clone() }
     }
 }
 
@@ -227,9 +230,7 @@ impl GuestSegment {
                     let role = stored.role_of(&uid).await.map_err(|error| self.failed(error))?;
                     matches!(role, Role::Window | Role::FoldingWindow) && source_port == 0
                 }
-                None => {
-                    legacy::has_core(&self.plan.component) && self.plan.operator(target).name == legacy::WINDOW_FUNCTION
-                }
+                None => self.plan.has_opaque_core() && self.plan.operator(target).name == WINDOW_FUNCTION,
             };
             self.plan.window_functions.extend(is_window.then_some((source, target)));
         }
@@ -247,10 +248,8 @@ impl GuestSegment {
     }
 
     /// Returns the row at which a failed call has stopped since it cannot decode it, and the reason.
-    pub(crate) fn stopped_at(&mut self, failure: &Failure) -> Option<(u32, String)> {
-        let is_legacy = !self.plan.component.explains_failures();
-        let reported = if self.body.is_some() { self.host().rejected.stopped_at.take() } else { None };
-        reported.or_else(|| legacy::stopped_at(failure).filter(|_| is_legacy))
+    pub(crate) fn stopped_at(&mut self) -> Option<(u32, String)> {
+        if self.body.is_some() { self.host().rejected.stopped_at.take() } else { None }
     }
 
     /// Returns what new code has to read before it may take over. The host then has all state.

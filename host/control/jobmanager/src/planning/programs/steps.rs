@@ -103,6 +103,7 @@ fn describe_step(
         "writesJson": outputs().any(|edge| edge.format == Format::Json),
         "writesLines": sinks.any(|sink| LINE_SINKS.contains(&sink.connector.as_str())),
         "hasWatermarks": follows_watermarks(graph, id),
+        // Only a TaskManager of release 0.7 reads this, and takes its absence for false.
         "hasTmpAndZones": true,
         "firstNode": id.0,
         "secondNode": graph.nodes.len(),

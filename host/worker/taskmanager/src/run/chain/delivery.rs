@@ -63,9 +63,9 @@ impl Chain {
 
     /// Replaces the failure of a guest that has stopped at a row by one that names the row's record.
     async fn with_origin(&mut self, node: NodeId, segment: usize, first_row: usize, error: TaskError) -> TaskError {
-        if let TaskError::Failed(failure) = &error
+        if matches!(error, TaskError::Failed(_))
             && let Segment::Guest(guest) = &mut self.segments[segment]
-            && let Some((row, reason)) = guest.stopped_at(failure)
+            && let Some((row, reason)) = guest.stopped_at()
             && let Ok(Segment::Source(source)) = self.segment(node)
             && let Some(named) = source.reader.explain_rejected(row.saturating_add(first_row as u32), &reason).await
         {

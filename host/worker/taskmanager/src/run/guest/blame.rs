@@ -40,7 +40,7 @@ struct Trial<'a> {
 impl Experiments for Trial<'_> {
     async fn failure_of(&mut self, records: &[&Example]) -> Result<Option<Failure>, TaskError> {
         let segment = &mut *self.segment;
-        let call = segment.delivering(self.node, self.call, records);
+        let call = GuestSegment::delivering(self.call, records);
 
         segment.run_anew(segment.isolated.clone()).await?;
         segment.host().hold(Journal::hiding_state());
@@ -131,12 +131,12 @@ impl GuestSegment {
     }
 
     /// Returns a call that delivers records with the timestamp of the call's own.
-    pub(super) fn delivering(&self, node: NodeId, call: &Call, records: &[&Example]) -> Call {
+    pub(super) fn delivering(call: &Call, records: &[&Example]) -> Call {
         let Some((batch, own)) = call.batch().zip(call.row(0)) else { return call.clone() };
         let mut rows = BatchBuilder::new(batch.flags());
         for record in records {
             let key = own.key.map(|key| record.key.as_deref().unwrap_or(key));
-            rows.push(own.timestamp, key, &self.plan.seen_at_once(node, &record.payload));
+            rows.push(own.timestamp, key, &record.payload);
         }
         call.with(rows.finish_view())
     }

@@ -31,6 +31,9 @@ use crate::run::shared::{TaskError, wall_clock_ms};
 /// Added to the number of a port for the records that it defers (`sdk/wit/diagnostics`).
 const DEFERRED_PORTS: u32 = 1 << 31;
 
+const REBUILD_FOR_WINDOWS: &str = "rebuild the application with the current SDK, and upgrade the job with \
+    --from-checkpoint: the bundle's SDK is too old to find a bad record in a window";
+
 /// A call that is still to be made.
 #[derive(Clone)]
 struct Step {
@@ -193,6 +196,9 @@ impl GuestSegment {
             None if search.may_divide && !step.is_derived => {
                 search.is_undone = true;
                 return Ok(());
+            }
+            None if self.plan.has_opaque_core() && self.plan.window_functions.contains_key(&node) => {
+                return Err(undone.failure.with_remedy(REBUILD_FOR_WINDOWS).into());
             }
             None => Box::pin(self.is_to_blame(node, call, &undone, examples)).await?,
         };

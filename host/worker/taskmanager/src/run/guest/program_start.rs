@@ -16,8 +16,6 @@ struct Step {
     options: Vec<String>,
     /// Empty unless the step is a SQL function.
     function: String,
-    #[serde(default)]
-    has_tmp_and_zones: bool,
     first_node: u32,
 }
 
@@ -30,7 +28,7 @@ fn start_of(operator: &OperatorSpec) -> Option<ProgramStart> {
 
     let own_arguments = step.options.into_iter().skip_while(|word| word != "--").skip(1);
     let args = std::iter::once(step.name).chain(own_arguments).collect();
-    Some(ProgramStart { node: operator.node, args, has_tmp_and_zones: step.has_tmp_and_zones })
+    Some(ProgramStart { node: operator.node, args })
 }
 
 impl GuestPlan {

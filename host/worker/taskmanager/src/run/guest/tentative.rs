@@ -7,8 +7,8 @@ use millrace_state::EntryKeys;
 use millrace_types::{Failure, FailureKind, NodeId};
 use tokio::time::Instant;
 
+use super::GuestSegment;
 use super::call::Call;
-use super::{GuestSegment, legacy};
 use crate::run::rejected::Skippable;
 use crate::run::shared::TaskError;
 
@@ -55,8 +55,7 @@ impl GuestSegment {
         self.count(Some(node));
         let skippable = std::mem::take(&mut self.host().rejected.on_failure);
         let is_too_long = match &result {
-            Err(error) if self.plan.component.explains_failures() => self.instance().was_row_too_long(error).await,
-            Err(error) => legacy::is_row_too_long(error),
+            Err(error) => self.instance().was_row_too_long(error).await,
             Ok(_) => false,
         };
         let mut failure = match result.map_err(|error| self.failed_in(error)) {
@@ -64,7 +63,7 @@ impl GuestSegment {
             Err((TaskError::Failed(failure), true)) => failure,
             Err((error, _)) => return Err(error),
         };
-        if let Some((_, reason)) = self.stopped_at(&failure) {
+        if let Some((_, reason)) = self.stopped_at() {
             failure.message = format!("the record cannot be decoded: {reason}");
         }
         let is_too_large = is_too_long || failure.kind == FailureKind::OutputLimit;

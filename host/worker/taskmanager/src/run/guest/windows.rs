@@ -17,12 +17,12 @@ use millrace_state::{Journal, one_change};
 use millrace_types::{Failure, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Row};
 
+use super::GuestSegment;
 use super::blame::Entry;
 use super::call::Call;
 use super::capturing::Suspect;
 use super::examples::{EXAMPLES_MAX, Example};
 use super::tentative::Undone;
-use super::{GuestSegment, legacy};
 use crate::run::failed_records::{Culprit, SHOWN_CHARS_MAX, Verdict};
 use crate::run::rejected::Skippable;
 use crate::run::shared::TaskError;
@@ -90,7 +90,7 @@ impl GuestSegment {
         undone: &Undone,
         examples: &mut Vec<Example>,
     ) -> Result<Option<Found>, TaskError> {
-        if !self.plan.window_functions.contains_key(&node) {
+        if !self.plan.window_functions.contains_key(&node) || self.plan.has_opaque_core() {
             return Ok(None);
         }
         let entries = self.entries_read(call, undone).await?;
@@ -227,7 +227,7 @@ impl GuestSegment {
         let value = self.edited(windows, edit).await?;
         self.host().hold(Journal::new(false));
         self.store(&windows.entry, value).await?;
-        let call = self.delivering(*node, call, &[&Example { key: None, payload: last.clone() }]);
+        let call = Self::delivering(call, &[&Example { key: None, payload: last.clone() }]);
         self.experiment(*node, &call, failure).await
     }
 
@@ -264,10 +264,7 @@ impl GuestSegment {
     async fn contents(&mut self, entry: &Entry) -> Result<(StoredStateName, Vec<Bytes>, Vec<Bytes>), TaskError> {
         let state = self.host().declared[&entry.state].clone();
         let name = self.plan.stored_name(&state);
-        let Some(mut stored) = self.instance().stored_state() else {
-            let (records, accumulators) = legacy::contents(&name.fingerprint, &entry.value);
-            return Ok((name, records, accumulators));
-        };
+        let Some(mut stored) = self.instance().stored_state() else { return Ok((name, Vec::new(), Vec::new())) };
         let asking = async {
             let records = stored.waiting_records(&name, &entry.value).await?;
             Ok::<_, GuestError>((records, stored.accumulators(&name, &entry.value).await?))
@@ -278,16 +275,11 @@ impl GuestSegment {
 
     async fn edited(&mut self, windows: &Windows, edit: WindowEdit<'_>) -> Result<Vec<u8>, TaskError> {
         let Windows { name, entry, failure, .. } = windows;
-        let why = match self.instance().stored_state() {
-            None => match legacy::edit(&name.fingerprint, &entry.value, edit) {
-                Some(value) => return Ok(value),
-                None => "it may already have affected its window, and the bundle's SDK is too old to check".to_owned(),
-            },
-            Some(mut stored) => match stored.edit(name, &entry.value, edit).await {
-                Ok(value) => return Ok(value),
-                Err(error) if error.kind == GuestErrorKind::Returned => error.message,
-                Err(error) => return Err(self.failed(error)),
-            },
+        let Some(mut stored) = self.instance().stored_state() else { return Err(failure.clone().into()) };
+        let why = match stored.edit(name, &entry.value, edit).await {
+            Ok(value) => return Ok(value),
+            Err(error) if error.kind == GuestErrorKind::Returned => error.message,
+            Err(error) => return Err(self.failed(error)),
         };
         let remedy = format!(
             "fix the function, and upgrade the job with --from-checkpoint: the record cannot be skipped any more, \
