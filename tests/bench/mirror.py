@@ -64,7 +64,7 @@ def sink(url: str, binaries: list[Path]) -> None:
         with cluster(binary or binaries[0]) as (address, _):
             began = time.monotonic()
             if binary:
-                run(binary, "mirror", "-m", address, "--from", url, "--to", copy, "-d")
+                run(binary, "mirror", "create", "bench", "-m", address, "--from", url, "--to", copy)
             else:
                 psql(copy, TABLE)
                 run("sh", "-c", 'psql "$0" -c "COPY t TO STDOUT" | psql "$1" -c "COPY t FROM STDIN"', url, copy)
@@ -84,7 +84,7 @@ def memory(url: str, binary: Path, rows: int) -> None:
     fill(source, rows)
 
     with cluster(binary) as (address, process):
-        run(binary, "mirror", "-m", address, "--from", source, "--to", copy, "-d")
+        run(binary, "mirror", "create", f"rows_{rows}", "-m", address, "--from", source, "--to", copy)
         await_row(copy, f"id = {rows}")
         snapshot_mb = peak_mb(process)
 
@@ -109,6 +109,8 @@ def lag(url: str, folder: Path, binary: Path, rows: int) -> None:
         options += [f"s3.endpoint={endpoint}", "s3.access-key=${secret:id}", "s3.secret-key=${secret:key}"]
         mirror = [
             "mirror",
+            "create",
+            "bench",
             f"--from={url}",
             f"--to=iceberg+{s3['catalog']}?warehouse=s3://lake",
             *(f"--sink={it}" for it in options),
@@ -127,7 +129,7 @@ def lag(url: str, folder: Path, binary: Path, rows: int) -> None:
 
         with cluster(binary, f"--http-origin={endpoint}", f"--http-origin={s3['catalog']}") as (address, process):
             began = time.monotonic()
-            run(binary, *mirror, "-m", address, "-d")
+            run(binary, *mirror, "-m", address)
             while newest()[0] < rows:
                 assert time.monotonic() < began + WAIT_S_MAX
                 time.sleep(1)

@@ -40,9 +40,7 @@ pub(crate) use hidden::parse;
 pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
 pub(crate) use manual::{Completions, Man};
 #[cfg(feature = "postgres")]
-pub(crate) use mirror::{
-    AlterMirror, CreateMirror, Mirror, MirrorAction, MirrorFlags, MirrorOptions, MirrorSelection, NamedMirror,
-};
+pub(crate) use mirror::{AlterMirror, CreateMirror, Mirror, MirrorAction, MirrorOptions, MirrorSelection, NamedMirror};
 pub(crate) use program::{Check, ProgramArgs};
 pub(crate) use project::{Build, BuildWheels, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;

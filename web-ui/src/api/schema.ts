@@ -856,6 +856,7 @@ export type components = {
             state: components["schemas"]["MirroredState"];
         };
         MirrorInfo: {
+            appliedAs?: string | null;
             change?: string | null;
             definition?: components["schemas"]["MirrorDefinition"] | null;
             error?: string | null;

@@ -215,11 +215,6 @@ impl Client {
         self.transport.answer(&Call::new(Method::DELETE, &format!("/jars/{id}")), |request| request).await
     }
 
-    /// `POST /jars/:id/plan`.
-    pub async fn plan(&self, id: &str, request: &api::PlanRequest) -> Result<api::PlanResponse, ClientError> {
-        self.compiled(&format!("/jars/{id}/plan"), request).await
-    }
-
     /// `POST /jars/:id/run`. Sets a job id if the request has none, so that a repeated request starts only one job.
     pub async fn run(&self, id: &str, request: &api::RunRequest) -> Result<api::RunResponse, ClientError> {
         let mut request = request.clone();

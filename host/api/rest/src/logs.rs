@@ -49,7 +49,7 @@ async fn of_deployment(
     Tenant(named_jobs): Tenant<TenantNamedJobs>,
     Named(name): Named,
 ) -> Result<Json<DeploymentLog>, RestError> {
-    of_name(&named_jobs, &name, named_jobs.deployment(&name)).await
+    of_name(&named_jobs, &name, in_time(named_jobs.deployment(&name)).await).await
 }
 
 /// `GET /mirrors/:mirror/logs`.
@@ -58,19 +58,22 @@ async fn of_mirror(
     Path(name): Path<String>,
 ) -> Result<Json<DeploymentLog>, RestError> {
     let name = DeclaredName::of_mirror(&mirror_name(&name)?)?;
-    let declaration = async { Box::pin(mirrors.mirror(&name)).await.map(|mirror| mirror.declaration) };
-    of_name(mirrors.named_jobs(), &name, declaration).await
+    let mirror = in_time(Box::pin(mirrors.mirror(&name))).await;
+    let name = mirror.as_ref().ok().and_then(|mirror| mirror.applied_as.clone()).unwrap_or(name);
+    of_name(mirrors.named_jobs(), &name, mirror.map(|mirror| mirror.declaration)).await
+}
+
+async fn in_time<T>(reading: impl Future<Output = Result<T, DispatcherError>>) -> Result<T, DispatcherError> {
+    let late = |_| Err(DispatcherError::Unavailable("the storage did not answer in time: try again".to_owned()));
+    tokio::time::timeout(DECLARATION_TIMEOUT, reading).await.unwrap_or_else(late)
 }
 
 /// A log stays readable after its name is removed, until that name is used again. It also outlasts a storage outage.
 async fn of_name(
     named_jobs: &TenantNamedJobs,
     name: &DeclaredName,
-    declaration: impl Future<Output = Result<Declaration, DispatcherError>>,
+    declaration: Result<Declaration, DispatcherError>,
 ) -> Result<Json<DeploymentLog>, RestError> {
-    let late = |_| Err(DispatcherError::Unavailable("the storage did not answer in time: try again".to_owned()));
-    let declaration = tokio::time::timeout(DECLARATION_TIMEOUT, declaration).await.unwrap_or_else(late);
-
     let tenant = named_jobs.dispatcher();
     let since = declaration.as_ref().ok().and_then(|declaration| declaration.history.began_at).unwrap_or_default();
     let log = tenant.log_of_name(name, since).await?;

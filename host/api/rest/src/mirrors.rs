@@ -166,9 +166,10 @@ async fn remove(
 ) -> Outcome {
     let name = declared(&name)?;
     let viewer = Viewer { state: &state, tenant: &tenant, role: user.role };
-    if removal.forget {
-        let mirror = Box::pin(tenant.forget_mirror(&name)).await?;
-        return Ok(removed(viewer.describe(mirror).await));
+    let mirror = Box::pin(tenant.mirror(&name)).await?;
+    if removal.forget || mirror.applied_as.is_some() {
+        let warnings = Box::pin(tenant.remove_stopped_mirror(&mirror, removal.forget)).await?;
+        return Ok(removed(with_removal_warnings(viewer.describe(mirror).await, &warnings)));
     }
 
     let change = Box::pin(tenant.remove_mirror(&name, &user)).await?;
@@ -196,8 +197,7 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
             let text = format!("The change of the mirror {} has failed: {error}", name.name);
             return Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text));
         }
-        warnings =
-            change.declaration.removal_warnings.iter().map(|text| WarningCode::SlotNotDropped.warning(text)).collect();
+        warnings = std::mem::take(&mut change.declaration.removal_warnings);
         accepted = Mirror::of(name.clone(), change.declaration)?;
     }
 
@@ -205,8 +205,13 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
         Some(mirror) => mirror,
         None => Box::pin(viewer.tenant.mirror(&name)).await?,
     };
-    let mut answer = viewer.describe(mirror).await;
+    let answer = with_removal_warnings(viewer.describe(mirror).await, &warnings);
+    Ok(Changed { status: answer.status, answer })
+}
+
+fn with_removal_warnings(mut answer: MirrorInfo, texts: &[String]) -> MirrorInfo {
+    let warnings: Vec<Warning> = texts.iter().map(|text| WarningCode::SlotNotDropped.warning(text)).collect();
     answer.warnings.extend(Warning::texts(&warnings));
     answer.warning_codes.extend(Warning::codes(&warnings));
-    Ok(Changed { status: answer.status, answer })
+    answer
 }

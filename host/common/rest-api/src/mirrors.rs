@@ -96,7 +96,7 @@ pub struct MirrorResync {
 /// `GET /mirrors`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MirrorList {
-    /// The tenant's mirrors, ordered by name. Those of `millrace apply` are listed under `/deployments` instead.
+    /// The tenant's mirrors, ordered by name.
     pub mirrors: Vec<MirrorInfo>,
 }
 
@@ -110,6 +110,8 @@ pub struct MirrorInfo {
     pub status: DeploymentStatus,
     /// Its settings. Requires the `developer` role.
     pub definition: Option<MirrorDefinition>,
+    /// If `millrace apply` manages it: the owner of the jobs file and the name of its entry, as `OWNER/JOB`.
+    pub applied_as: Option<String>,
     /// The job that runs it, or ran it last.
     pub job_id: Option<String>,
     /// That job's status. An ended job has committed everything that it had read only if this is `FINISHED`.

@@ -21,8 +21,6 @@ impl ProtocolVersion {
     /// From this version on, the metadata spares admitted jobs a lowered quota, stops the clocks of suspended tenants,
     /// and knows whether a job has run since its last stop. Members of earlier releases would come to another state.
     pub const SPARES_JOBS: Self = Self(15);
-    /// From this version on, tenants have catalogs, and tasks can store tables.
-    pub const TABLES: Self = Self(15);
     /// From this version on, the metadata has tenants' daily usage, compiler CPU time, failures and request quotas, and a
     /// tenant can be added with its quotas.
     pub const HOSTING: Self = Self(17);

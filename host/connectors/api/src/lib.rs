@@ -65,7 +65,7 @@ pub use reserved::{Contents, Reserved};
 pub use roots::{FileRoots, OWN_FOLDER_SCHEME};
 pub use saved::Saved;
 pub use secrets::{PLACEHOLDER, SecretName, Secrets};
-pub use server_objects::{Occupancy, RemovedObjects, ServerObject, ServerObjects};
+pub use server_objects::{Occupancy, ServerObject, ServerObjects};
 pub use sink::{CollectSender, RestoredSink, Sink, SinkContext, TaskLog};
 pub use source::{PollStatus, Polled, SourceContext, SourceReader};
 pub use used_secrets::UsedSecrets;

@@ -14,15 +14,6 @@ pub struct ServerObject {
     pub generated_name: Option<(&'static str, String)>,
 }
 
-/// What [`ServerObjects::remove`] has removed.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RemovedObjects {
-    /// A line for each thing.
-    pub descriptions: Vec<String>,
-    /// Whether one of them held the reader's position.
-    pub had_position: bool,
-}
-
 /// Whether another job has the object that a source's options name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Occupancy {
@@ -61,11 +52,12 @@ pub trait ServerObjects: Send + Sync {
         Ok(None)
     }
 
-    /// Removes what the options name on the server, and what only this source's checkpoints need.
+    /// Removes what the options name on the server, and what only this source's checkpoints need. Returns whether
+    /// that included the reader's position.
     ///
     /// # Errors
     /// If something is in use, or cannot be removed.
-    async fn remove(&self, policy: &AccessPolicy) -> Result<RemovedObjects, ConnectorError>;
+    async fn remove(&self, policy: &AccessPolicy) -> Result<bool, ConnectorError>;
 }
 
 pub(crate) struct NoServerObjects;
@@ -76,7 +68,7 @@ impl ServerObjects for NoServerObjects {
         None
     }
 
-    async fn remove(&self, _: &AccessPolicy) -> Result<RemovedObjects, ConnectorError> {
-        Ok(RemovedObjects::default())
+    async fn remove(&self, _: &AccessPolicy) -> Result<bool, ConnectorError> {
+        Ok(false)
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, Listing, RemovedObjects, Revision, Saved, ServerObject, ServerObjects,
-    SourceConnector, SourceContext, SourceReader, SplitOrder, TaskLog,
+    AccessPolicy, ConnectorError, Listing, Revision, Saved, ServerObject, ServerObjects, SourceConnector,
+    SourceContext, SourceReader, SplitOrder, TaskLog,
 };
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::ConnectorRole;
@@ -152,12 +152,15 @@ impl ServerObjects for GuestSource {
         Some(ServerObject { description: self.spec.session()?, generated_name: None })
     }
 
-    async fn remove(&self, policy: &AccessPolicy) -> Result<RemovedObjects, ConnectorError> {
-        let Some(session) = self.spec.session() else { return Ok(RemovedObjects::default()) };
+    async fn remove(&self, policy: &AccessPolicy) -> Result<bool, ConnectorError> {
+        if self.spec.session().is_none() {
+            return Ok(false);
+        }
+
         // The guest interface has no call for this, so an option makes the listing do it.
         let mut spec = self.spec.clone();
         spec.options.insert("ends-session".to_owned(), true.into());
         self.list(&spec, 1, policy).await?;
-        Ok(RemovedObjects { descriptions: vec![session], had_position: true })
+        Ok(true)
     }
 }

@@ -51,7 +51,6 @@ use self::target::Target;
 use self::writer::Writer;
 use crate::catalog::TableName;
 use crate::client::Mode;
-use crate::survey::Survey;
 use crate::types::Kinds;
 
 pub use self::options::Options;
@@ -63,11 +62,6 @@ impl PostgresSink {
     /// Parses and checks the options, which are JSON.
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
         Options::parse(text).map(Self)
-    }
-
-    /// Asks the database who it is, and which mirrors use it.
-    pub async fn survey(&self, policy: &AccessPolicy) -> Result<Survey, ConnectorError> {
-        Survey::of(&self.0.database(), policy).await
     }
 
     /// Returns a warning if the user lacks the privileges for `pause-tables`.

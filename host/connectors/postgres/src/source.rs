@@ -48,8 +48,8 @@ mod status;
 use async_trait::async_trait;
 use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, InputSchema, Listing, Occupancy, RemovedObjects, Replay, Revision, Saved,
-    ServerObject, ServerObjects, SourceConnector, SourceContext, SourceHistory, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Occupancy, Replay, Revision, Saved, ServerObject,
+    ServerObjects, SourceConnector, SourceContext, SourceHistory, SourceReader,
 };
 use millrace_graph::Format;
 
@@ -223,8 +223,8 @@ impl ServerObjects for PostgresSource {
         owned::unused_slot(&self.0, policy).await
     }
 
-    async fn remove(&self, policy: &AccessPolicy) -> Result<RemovedObjects, ConnectorError> {
-        let Some(slot) = &self.0.slot else { return Ok(RemovedObjects::default()) };
+    async fn remove(&self, policy: &AccessPolicy) -> Result<bool, ConnectorError> {
+        let Some(slot) = &self.0.slot else { return Ok(false) };
         let has_publication = self.0.owns_publication() || (self.0.owner.is_some() && self.0.publication.is_none());
         let removed = async {
             slot::remove(&mut self.0.database().connect(policy, Mode::Sql).await?, slot, has_publication).await

@@ -20,9 +20,6 @@ const INSTANCE: &str = "\
     SELECT concat(extract(epoch FROM pg_postmaster_start_time()), '/', oid) FROM pg_database \
     WHERE datname = current_database()";
 
-const ID: &str = "\
-    SELECT concat(system_identifier, '/', oid) FROM pg_control_system(), pg_database WHERE datname = current_database()";
-
 const SLOTS: &str = "\
     SELECT slot_name, active, slot_name IN (SELECT pubname FROM pg_publication), \
         greatest(0, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn) \
@@ -33,7 +30,7 @@ const OTHER_SLOTS: &str =
 
 /// Reading a view or a table with row security could run another user's code.
 const SINK_TABLES: &str = "\
-    SELECT oid::regclass, relname = 'millrace_sink_writers', \
+    SELECT oid::regclass, relname = 'millrace_sink_tables', \
         has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT') AND NOT relrowsecurity \
     FROM pg_class WHERE relname IN ('millrace_sink_writers', 'millrace_sink_tables') AND relkind = 'r' LIMIT $1";
 
@@ -53,8 +50,6 @@ pub struct Slot {
 /// What a database says about itself. It omits what the user may not read.
 #[derive(Debug, Clone, Default)]
 pub struct Survey {
-    /// Identifies the database across restarts and failovers. A physical clone of the server has the same id.
-    pub id: Option<String>,
     /// Tells the database from all others, including clones, until its server restarts.
     pub(crate) instance: String,
     /// The database's replication slots.
@@ -66,8 +61,6 @@ pub struct Survey {
     pub standby_warning: Option<String>,
     /// Whether a sink has created its staging tables here.
     pub has_sink_tables: bool,
-    /// The ids of the jobs that have written here.
-    pub writing_jobs: HashSet<String>,
     /// The mirror that owns each target table.
     pub(crate) owners: HashMap<TableName, String>,
 }
@@ -84,21 +77,14 @@ impl Survey {
         self.slots.iter().filter_map(|slot| slot.name.strip_prefix(MIRROR_SLOT_PREFIX))
     }
 
-    /// Returns whether this mirror owns a table of the database.
-    #[must_use]
-    pub fn has_tables_of(&self, mirror: &str) -> bool {
-        self.owners.values().any(|owner| owner == mirror)
-    }
-
     pub(crate) async fn of(database: &Database, policy: &AccessPolicy) -> Result<Self, ConnectorError> {
         Box::pin(database.probe(async { Self::read(&mut database.connect(policy, Mode::Sql).await?).await })).await
     }
 
     async fn read(connection: &mut Connection) -> Result<Self> {
         let instance = connection.query_one(INSTANCE, &[]).await?.get(0)?;
-        let id = query_if_allowed(connection, ID).await?.first().map(|row| row.get(0)).transpose()?;
         let standby_warning = standby::warning(connection).await?;
-        let mut survey = Self { id, instance, standby_warning, ..Self::default() };
+        let mut survey = Self { instance, standby_warning, ..Self::default() };
 
         for row in query_if_allowed(connection, SLOTS).await? {
             survey.slots.push(Slot {
@@ -114,25 +100,15 @@ impl Survey {
 
         for row in connection.query(SINK_TABLES, &[&SINK_TABLES_MAX.to_string()]).await? {
             let table: String = row.get(0)?;
-            let lists_writers = row.is(1);
+            let lists_owners = row.is(1);
             let is_readable = row.is(2);
 
             survey.has_sink_tables = true;
-            if is_readable && lists_writers {
-                survey.read_writers(connection, &table).await?;
-            } else if is_readable {
+            if is_readable && lists_owners {
                 survey.read_owners(connection, &table).await?;
             }
         }
         Ok(survey)
-    }
-
-    async fn read_writers(&mut self, connection: &mut Connection, table: &str) -> Result<()> {
-        let select = format!("SELECT job FROM {table} ORDER BY started DESC LIMIT {ROWS_MAX}");
-        for row in query_if_allowed(connection, &select).await? {
-            self.writing_jobs.insert(row.get(0)?);
-        }
-        Ok(())
     }
 
     async fn read_owners(&mut self, connection: &mut Connection, table: &str) -> Result<()> {

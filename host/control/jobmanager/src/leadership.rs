@@ -7,6 +7,7 @@ pub(crate) mod group;
 pub(crate) mod lead;
 pub(crate) mod leading;
 pub(crate) mod ledger;
+mod migrations;
 pub(crate) mod own_storage;
 pub(crate) mod recovery;
 mod token_rule;

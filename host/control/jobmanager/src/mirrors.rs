@@ -5,11 +5,12 @@
 //! Invariants:
 //! - A stored definition has no literal credential.
 //! - A change that leaves out more tables or columns is never rolled back.
-//! - Only `legacy` recognizes a mirror by the name of a job or a bundle.
+//! - A mirror of `millrace apply` keeps its owner. Only its removal does not go through its jobs file.
 
+pub(crate) mod adopting;
 mod altering;
 mod changing;
-pub(crate) mod legacy;
+mod derived;
 pub(crate) mod plan;
 mod reading;
 mod removing;

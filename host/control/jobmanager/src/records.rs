@@ -16,7 +16,7 @@ use millrace_metadata_core::{
     Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange, TenantRecord,
 };
 use millrace_storage::BlobStore;
-use millrace_types::{BlobKey, LeaderEpoch, ProtocolVersion, TenantId};
+use millrace_types::{BlobKey, JobId, LeaderEpoch, ProtocolVersion, TenantId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
 use tokio::time::Instant;
 
@@ -25,7 +25,6 @@ use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 use crate::leadership::ledger::progress::LedgerProgress;
 use crate::mandates::{Mandates, check_mandate};
-use crate::mirrors::legacy::history::StoppedMirrors;
 use crate::storage_writes::StorageWrites;
 use crate::tables::directory::Directory;
 
@@ -43,13 +42,14 @@ pub(crate) struct Records {
     pub(crate) mandates: Mandates,
     pub(crate) writes: StorageWrites,
     pub(crate) tables: Directory,
-    pub(crate) mirrors: StoppedMirrors,
     metadata: MetadataHandle,
     blobs: BlobStore,
     jobs: JobRegistry,
     retention: JobRetention,
     /// Shared while jobs expire, and exclusive while a job with tables ends.
     expiry: Arc<RwLock<()>>,
+    /// The jobs that do not expire, because a conversion needs them (`leadership/migrations.rs`).
+    spared: Arc<Mutex<BTreeMap<TenantId, BTreeSet<JobId>>>>,
     /// The locks of the tenants whose blobs are being deleted, or whose uploads begin.
     turns: Arc<Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<()>>>>>,
     /// When the jobs of all tenants were last checked for expiry.
@@ -79,8 +79,8 @@ impl Records {
             jobs,
             retention,
             tables: Directory::default(),
-            mirrors: StoppedMirrors::default(),
             expiry: Arc::default(),
+            spared: Arc::default(),
             turns: Arc::default(),
             fully_expired_at: Arc::default(),
             touched: Arc::default(),
@@ -169,8 +169,13 @@ impl Records {
         self.write(command).await
     }
 
-    /// Deletes ended jobs beyond the retention, except those whose tables a catalog has yet to note, and those of
-    /// mirrors that can resume. Covers one tenant, and occasionally all of them.
+    /// Sets which of a tenant's jobs do not expire.
+    pub(crate) fn spare_jobs(&self, tenant: &TenantId, jobs: BTreeSet<JobId>) {
+        self.spared.lock().unwrap_or_else(PoisonError::into_inner).insert(tenant.clone(), jobs);
+    }
+
+    /// Deletes ended jobs beyond the retention, except those whose tables a catalog has yet to note, and the spared
+    /// ones. Covers one tenant, and occasionally all of them.
     pub(crate) async fn expire_jobs(&self, tenant: &TenantId) {
         let _expiring = self.expiry.read().await;
         let state = self.state();
@@ -180,7 +185,7 @@ impl Records {
         let mut needed = BTreeSet::new();
         for tenant in covered {
             needed.extend(self.tables.needed_jobs(&state, tenant));
-            needed.extend(self.mirrors.needed_jobs(&state, tenant));
+            needed.extend(self.spared.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).into_iter().flatten());
         }
 
         let tenant = if covers_all { None } else { Some(tenant.clone()) };

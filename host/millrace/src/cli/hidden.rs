@@ -1,14 +1,27 @@
 //! Parses the command line, and removes hidden commands and flags from the names that clap suggests after an error.
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, CommandFactory, FromArgMatches};
 
 use super::Cli;
 use super::help::with_groups;
 
+const MIRROR_WITHOUT_SUBCOMMAND: &str = "`millrace mirror` needs a subcommand before its flags
+The cluster stores the settings of each mirror, also of one that was started with `millrace mirror --from … --to …`.
+Find its name with `millrace mirror list`, and pass that to describe, pause, resume, alter, resync, verify or remove.
+To start a new mirror, run `millrace mirror create NAME --from URL --to URL`.
+";
+
 /// Returns the parsed command line. Exits if there is no command to run.
 pub(crate) fn parse() -> Cli {
     let matches = with_groups(Cli::command()).try_get_matches();
+
+    let words: Vec<_> = std::env::args_os().skip(1).take(2).collect();
+    if matches.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnknownArgument)
+        && matches!(&words[..], [command, flag] if command == "mirror" && flag.as_encoded_bytes().starts_with(b"-"))
+    {
+        clap::Error::raw(ErrorKind::MissingSubcommand, MIRROR_WITHOUT_SUBCOMMAND).exit();
+    }
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| without_hidden(error).exit())
 }
 

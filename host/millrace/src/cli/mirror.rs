@@ -7,23 +7,13 @@ use clap::{Args, Subcommand};
 use super::ClusterArgs;
 
 #[derive(Debug, Args)]
-#[command(
-    args_conflicts_with_subcommands = true,
-    subcommand_negates_reqs = true,
-    after_help = "Examples:
+#[command(after_help = "Examples:
   millrace mirror create shop --from postgres://cdc@db/shop --to postgres://app@replica/shop
   millrace mirror describe shop
-  millrace mirror alter shop --exclude-column users.password
-
-The options above belong to the older form without a subcommand, in which every command repeats all settings of the \
-mirror. Its --verify, --print-sql and --remove connect from this machine, and read each secret NAME from the environment \
-variable MILLRACE_SECRET_NAME."
-)]
+  millrace mirror alter shop --exclude-column users.password")]
 pub(crate) struct Mirror {
     #[command(subcommand)]
-    pub(crate) action: Option<MirrorAction>,
-    #[command(flatten)]
-    pub(crate) flags: MirrorFlags,
+    pub(crate) action: MirrorAction,
 }
 
 /// Actions on mirrors.
@@ -37,12 +27,10 @@ pub(crate) enum MirrorAction {
         cluster: ClusterArgs,
     },
     /// Show a mirror's settings, the state of each table, the replication lag and the retained WAL.
-    #[command(alias = "status")]
     Describe(NamedMirror),
     /// Print a mirror's recent log and failures.
     Logs(NamedMirror),
     /// Commit what a mirror has read, and stop it. Its replication slot stays.
-    #[command(alias = "stop")]
     Pause(NamedMirror),
     /// Resume a mirror that is stopped, was cancelled or has failed.
     Resume(NamedMirror),
@@ -116,6 +104,10 @@ pub(crate) struct CreateMirror {
     /// Only write the mirror's bundle to this file, for use with `millrace apply`.
     #[arg(long, value_name = "FILE")]
     pub(crate) bundle: Option<PathBuf>,
+    /// With --bundle: take a new snapshot of these tables when the bundle is applied; may be repeated.
+    #[arg(long, value_name = "PATTERN", requires = "bundle")]
+    #[arg(conflicts_with_all = ["overwrite", "start_from", "print_sql"])]
+    pub(crate) resync: Vec<String>,
     #[command(flatten)]
     pub(crate) mirror: NamedMirror,
 }
@@ -188,75 +180,4 @@ pub(crate) struct MirrorOptions {
     /// Set a job option; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
-}
-
-/// The form without a subcommand.
-#[derive(Debug, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
-pub(crate) struct MirrorFlags {
-    /// The source database: postgres://USER@HOST:PORT/DATABASE.
-    #[arg(long, value_name = "URL", required = true)]
-    from: Option<String>,
-    /// The target: postgres://…, iceberg+https://HOST/PATH?warehouse=NAME&namespace=NAME, or kafka://HOST:PORT/PREFIX.
-    #[arg(long, value_name = "URL", required = true)]
-    to: Option<String>,
-    /// The mirror's name, by which later commands find it even if a host has changed. Defaults to the name of the
-    /// existing mirror between these databases, or a generated one.
-    #[arg(long)]
-    pub(crate) name: Option<String>,
-    #[command(flatten)]
-    pub(crate) selection: MirrorSelection,
-    /// Confirm that a stopped mirror should no longer apply this pattern of --exclude-column; may be repeated.
-    #[arg(long, value_name = "PATTERN")]
-    pub(crate) include_column: Vec<String>,
-    /// Confirm that a stopped mirror should also copy the tables that an earlier --table or --exclude left out.
-    #[arg(long)]
-    pub(crate) add_tables: bool,
-    #[command(flatten)]
-    pub(crate) options: MirrorOptions,
-    /// Return once the mirror has started, and leave it running on the cluster.
-    #[arg(short = 'd', long, group = "action")]
-    pub(crate) detached: bool,
-    /// Take a new snapshot of all tables, and replace the existing rows in the destination.
-    #[arg(long, conflicts_with_all = ["verify", "remove", "status", "stop"])]
-    pub(crate) overwrite: bool,
-    /// Take a new snapshot of these tables, which also resumes paused ones. Same format as --table; may be repeated.
-    #[arg(long, value_name = "PATTERN", conflicts_with_all = ["overwrite", "verify", "remove", "status", "stop"])]
-    pub(crate) resync: Vec<String>,
-    /// Print the state of each table, the replication lag and the retained WAL. Exits with status 0 even if tables are
-    /// paused or the job is restarting.
-    #[arg(long, group = "action")]
-    pub(crate) status: bool,
-    /// Commit what the mirror has read, and stop it. Its replication slot stays.
-    #[arg(long, group = "action")]
-    pub(crate) stop: bool,
-    /// Print the SQL script that prepares the source database, without running it.
-    #[arg(long, group = "action")]
-    pub(crate) print_sql: bool,
-    /// Compare the source with the destination, and report the columns and rows that differ.
-    #[arg(long, group = "action")]
-    pub(crate) verify: bool,
-    /// With --verify: the replication lag to allow before reporting a mismatch.
-    #[arg(long, value_name = "TIME", requires = "verify")]
-    pub(crate) wait: Option<String>,
-    /// Remove the mirror permanently: stop its job, drop its replication slot and publication, and delete its
-    /// checkpoints and savepoints. The data in the destination is kept.
-    #[arg(long, group = "action")]
-    pub(crate) remove: bool,
-    /// Write the mirror's bundle to this file for use with `millrace apply`, without starting a job.
-    #[arg(long, value_name = "FILE", group = "action")]
-    pub(crate) bundle: Option<PathBuf>,
-    #[command(flatten)]
-    pub(crate) cluster: ClusterArgs,
-}
-
-// Both URLs are missing only if there is a subcommand.
-impl MirrorFlags {
-    pub(crate) fn from(&self) -> &str {
-        self.from.as_deref().unwrap_or_default()
-    }
-
-    pub(crate) fn to(&self) -> &str {
-        self.to.as_deref().unwrap_or_default()
-    }
 }

@@ -4,7 +4,6 @@ mod actions;
 mod changes;
 mod definition;
 mod exports;
-mod legacy;
 mod secrets;
 mod showing;
 mod slot;
@@ -21,11 +20,7 @@ use crate::commands::client;
 use crate::commands::deployments::print_log;
 
 pub(crate) async fn run(options: Mirror) -> Result<()> {
-    let outcome = match options.action {
-        Some(action) => Box::pin(run_action(action)).await,
-        None => Box::pin(legacy::run(options.flags)).await,
-    };
-    outcome.map_err(with_remedy)
+    Box::pin(run_action(options.action)).await.map_err(with_remedy)
 }
 
 async fn run_action(action: MirrorAction) -> Result<()> {

@@ -12,8 +12,8 @@ from clients import BINARY, Kafka, Postgres, Sql
 from mirrors import SEED, Cluster
 from pyiceberg.catalog import Catalog
 from services import run, until
-from test_mirror import KEYS, database, lines, psql
-from test_mirror_named import SLOTS, TABLES, Named
+from test_mirror import Mirror, database, lake_flags, lake_url, lines, psql
+from test_mirror_named import SLOTS, TABLES
 
 lake = test_mirror.lake
 
@@ -30,11 +30,11 @@ def test_every_accepted_change_is_completed(postgres: Postgres, tmp_path: Path) 
 
     def change(method: str, path: str, body: object = None) -> tuple[int, Any]:
         psql(shop, "INSERT INTO t SELECT max(id) + 1, 'm', 's' FROM t")
-        code, answer = Named(cluster.sql, "killed").request(method, f"{path}wait=false", body)
+        code, answer = Mirror(cluster.sql, "killed").request(method, f"{path}wait=false", body)
         assert code == 202, answer
         cluster.kill_within(KILL_WITHIN_S, rng)
 
-        mirror = Named(cluster.sql, "killed")
+        mirror = Mirror(cluster.sql, "killed")
         until(lambda: mirror.request("GET")[1].get("status") not in ["changing", "restarting"])
         return mirror.request("GET")
 
@@ -64,16 +64,14 @@ def test_the_subcommands_work_for_iceberg_and_kafka(
 ) -> None:
     shop = database(postgres, "targets")
     psql(shop, TABLES)
-    sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
-    iceberg = [f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors"]
-    iceberg += [f"--sink={option}" for option in [*sink, *KEYS, "commit-interval=1s"]]
-    in_lake, in_topics = Named(sql, "in_lake"), Named(sql, "in_topics")
+    iceberg = ["--to", lake_url(s3), *lake_flags(s3, "1s")]
+    in_lake, in_topics = Mirror(sql, "in_lake"), Mirror(sql, "in_topics")
     in_lake.run("create", "--from", shop, "--table=t", *iceberg)
     in_topics.run("create", "--from", shop, "--table=t", f"--to=kafka://{kafka.address}")
 
     for mirror in in_lake, in_topics:
         mirror.run("alter", "--exclude-column=t.secret")
-        mirror.run("stop")
+        mirror.run("pause")
     psql(shop, "INSERT INTO t VALUES (2, 'n', 'hidden')")
     in_lake.run("resync", "t")
     in_topics.run("resume")
@@ -87,7 +85,7 @@ def test_the_subcommands_work_for_iceberg_and_kafka(
     assert psql(shop, SLOTS) == []
 
     # The removal has released the table, so another mirror may replace its rows.
-    successor = Named(sql, "successor")
+    successor = Mirror(sql, "successor")
     successor.run("create", "--from", shop, "--table=t", "--overwrite", *iceberg)
     until(lambda: lines(lake, "targets.t", "id", "secret"), ["1|s", "2|hidden"])
     successor.run("remove")
@@ -97,17 +95,17 @@ def test_a_mirror_moves_to_another_cluster_without_a_snapshot(postgres: Postgres
     shop, copy = database(postgres, "emigrant"), database(postgres, "emigrant_copy")
     psql(shop, TABLES)
     settings = ["--from", shop, "--to", copy]
-    old = Named(sql, "emigrant")
+    old = Mirror(sql, "emigrant")
     old.run("create", *settings)
     until(lambda: psql(copy, "SELECT id FROM t"), ["1"])
     row_version = psql(copy, "SELECT xmin FROM t")
-    savepoint = Path(json.loads(old.run("stop", "--json"))["savepoint"]).name
+    savepoint = Path(json.loads(old.run("pause", "--json"))["savepoint"]).name
     archive = str(tmp_path / "state.zip")
     run(BINARY, "savepoints", "download", savepoint, archive, "-m", sql.address)
     psql(shop, "INSERT INTO t VALUES (2)")
 
     with Cluster(tmp_path, [], {}) as cluster:
-        new = Named(cluster.sql, "emigrant")
+        new = Mirror(cluster.sql, "emigrant")
         with pytest.raises(RuntimeError, match="belongs to a stopped mirror"):
             new.run("create", *settings)
         uploaded = json.loads(cluster.command("savepoints", "upload", archive, "--json"))

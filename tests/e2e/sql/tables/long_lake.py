@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from clients import BINARY, Postgres, table
+from clients import Postgres, table
 from mirrors import ACCOUNTS, SEED, TABLES, Cluster, difference, initialize, load
 from services import ROOT, run, until
-from test_mirror import KEYS, database, lines, psql
+from test_mirror import KEYS, database, lake_flags, lines, psql
 
 sys.path.append(str(ROOT / "tests/oracles/lake"))
 import servers
@@ -77,7 +77,7 @@ def spark(s3: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Itera
 
 @pytest.fixture
 def process(tmp_path: Path, s3: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
-    # `--verify` needs the secrets too.
+    # `verify` needs the secrets too.
     monkeypatch.setenv("MILLRACE_SECRET_LAKE_ID", s3["access_key"])
     monkeypatch.setenv("MILLRACE_SECRET_LAKE", s3["secret_key"])
     flags = [f"--http-origin={s3['endpoint']}", f"--http-origin={s3['catalog']}", "-Djobmanager.scheduler=adaptive"]
@@ -118,15 +118,14 @@ class Mirror:
     def __init__(self, cluster: Cluster, postgres: Postgres, s3: dict[str, str], name: str) -> None:
         self.cluster, self.name, self.url = cluster, name, database(postgres, name)
         initialize(self.url)
-        sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
-        self.command = ["mirror", "--from", self.url, f"--to=iceberg+{s3['catalog']}?warehouse={WAREHOUSE}"]
-        self.command += [f"--sink={it}" for it in sink + KEYS]
+        self.s3 = s3
 
-    def start(self, commit_interval: str, parallelism: int) -> None:
-        self.cluster.command(
-            *self.command, "-d", f"--sink=commit-interval={commit_interval}", f"-Dparallelism.default={parallelism}"
-        )
-        until(self.cluster.parallelisms, {parallelism})
+    def run(self, action: str, *flags: str) -> str:
+        return self.cluster.command("mirror", action, self.name, *flags)
+
+    def create(self, commit_interval: str) -> None:
+        target = f"iceberg+{self.s3['catalog']}?warehouse={WAREHOUSE}"
+        self.run("create", "--from", self.url, "--to", target, *lake_flags(self.s3, commit_interval), "-Dparallelism.default=1")
 
     def column(self, name: str, column: str) -> list[Any]:
         catalog, name = servers.catalog(), f"{self.name}.{name}"
@@ -161,7 +160,7 @@ class Mirror:
             time = "replace(to_char(mtime, 'YYYY-MM-DD HH24:MI:SS.US'), '.000000', '')"
             expected = psql(self.url, f"SELECT {', '.join(time if it == 'mtime' else it for it in columns)} FROM {name}")
             check_readers(spark, f"{self.name}.{name}", columns, expected)
-        assert run(BINARY, *self.command, "--verify").count("equal") == len(TABLES)
+        assert self.run("verify").count("equal") == len(TABLES)
 
 
 @pytest.mark.parametrize("seed", [SEED])
@@ -170,7 +169,7 @@ def test_pgbench_is_mirrored_through_kills_rescales_and_compactions(
 ) -> None:
     rng, mirror = random.Random(seed), Mirror(process, postgres, s3, f"bench_{seed}")
     with load(mirror.url, seed):
-        mirror.start("2s", parallelism=1)
+        mirror.create("2s")
         for times in [1, 2, 1]:
             mirror.kill(times, rng)
         process.rescale(3)
@@ -190,7 +189,9 @@ def test_pgbench_is_mirrored_through_kills_rescales_and_compactions(
 
         # The manual's advice for a busy table: a longer interval, so that a compaction fits between two commits.
         process.command("cancel", "--keep-checkpoints", process.job())
-        mirror.start("15s", parallelism=1)
+        mirror.run("alter", "--sink=commit-interval=15s")
+        mirror.run("resume")
+        until(process.parallelisms, {1})
         # Without a key, these rows have to be found by their values, before and after a compaction has moved them.
         psql(mirror.url, "UPDATE pgbench_history SET filler = 'before' WHERE tid = 3")
         mirror.catch_up()
@@ -207,7 +208,7 @@ def test_pgbench_is_mirrored_through_kills_rescales_and_compactions(
         mirror.kill(2, rng)
     psql(mirror.url, "DELETE FROM pgbench_history WHERE tid = 4; DELETE FROM pgbench_accounts WHERE aid % 89 = 0")
     mirror.check(spark)
-    process.command(*mirror.command, "--remove")
+    mirror.run("remove")
 
 
 @pytest.mark.parametrize("seed", [SEED])

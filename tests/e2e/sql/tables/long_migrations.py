@@ -22,8 +22,7 @@ from clients import Postgres
 from mirrors import SEED, Cluster, difference
 from pyiceberg.catalog import Catalog
 from services import run, until
-from test_mirror import KEYS, database, lines, psql
-from test_mirror_identity import alias
+from test_mirror import database, lake_flags, lake_url, lines, psql
 
 lake = test_mirror.lake
 
@@ -50,12 +49,12 @@ WRITES = f"""
 """
 
 
-def commands(source: str, copy: str, s3: dict[str, str]) -> list[list[str]]:
-    """Returns the arguments of a mirror into PostgreSQL, and of one into Iceberg."""
-    sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
-    options = [f"--sink={option}" for option in [*sink, *KEYS, "commit-interval=2s"]]
-    to_lake = [f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors", *options]
-    return [["mirror", "--from", source, *target] for target in [["--to", copy], to_lake]]
+def settings(source: str, copy: str, s3: dict[str, str]) -> dict[str, list[str]]:
+    """Returns the flags of a mirror into PostgreSQL and of one into Iceberg, by their names."""
+    return {
+        "in_copy": ["--from", source, "--to", copy],
+        "in_lake": ["--from", source, "--to", lake_url(s3), *lake_flags(s3, "2s")],
+    }
 
 
 @pytest.fixture
@@ -66,11 +65,11 @@ def flags(s3: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return [f"--http-origin={s3['endpoint']}", f"--http-origin={s3['catalog']}"]
 
 
-def unfinished(cluster: Cluster, mirror: list[str]) -> list[object]:
+def unfinished(cluster: Cluster, mirror: str) -> list[object]:
     """Is empty once all tables are streaming."""
-    status = json.loads(cluster.command(*mirror, "--status", "--json"))
+    status = json.loads(cluster.command("mirror", "describe", mirror, "--json"))
     if not status["tables"]:
-        return [cluster.command(*mirror, "--status")]
+        return [cluster.command("mirror", "describe", mirror)]
     return [table for table in status["tables"] if table["state"] != "streaming"]
 
 
@@ -113,10 +112,10 @@ def test_wagtail_migrates_under_load_through_kills(
             assert psql(copy, f"SELECT count(*) FROM {name}") == [str(count)], name
             assert len(lake.load_table(f"wagtail.{name}").scan(selected_fields=("id",)).to_arrow()) == count, name
 
-    mirrors = commands(site, copy, s3)
+    mirrors = settings(site, copy, s3)
     with Cluster(tmp_path, flags, {}) as cluster:
-        for mirror in mirrors:
-            cluster.command(*mirror, "-d")
+        for mirror, arguments in mirrors.items():
+            cluster.command("mirror", "create", mirror, *arguments)
             until(functools.partial(unfinished, cluster, mirror), [])
 
         with repeatedly(read, 0.5):
@@ -136,8 +135,8 @@ def test_wagtail_migrates_under_load_through_kills(
                      FROM information_schema.columns WHERE table_schema = 'public' GROUP BY table_name"""
         queries = psql(site, listing)
         for mirror in mirrors:
-            assert cluster.command(*mirror, "--verify").count(", equal") == len(queries)
-            cluster.command(*mirror, "--remove")
+            assert cluster.command("mirror", "verify", mirror).count(", equal") == len(queries)
+            cluster.command("mirror", "remove", mirror)
 
     for query in queries:
         assert difference(psql(copy, query), psql(site, query)) == {}, query
@@ -153,7 +152,7 @@ def test_mirrors_of_the_previous_release_resume_without_a_snapshot(
     shop = database(postgres, "released")
     copy = database(postgres, "released_copy")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)")
-    mirrors = commands(shop, copy, s3)
+    mirrors = settings(shop, copy, s3)
 
     def insert_and_await(number: int) -> None:
         psql(shop, f"INSERT INTO t VALUES ({number})")
@@ -166,46 +165,30 @@ def test_mirrors_of_the_previous_release_resume_without_a_snapshot(
 
     def check_swap_is_refused() -> None:
         with pytest.raises(RuntimeError, match="--from and --to are swapped"):
-            cluster.command("mirror", "--from", copy, "--to", shop, "--overwrite", "-d")
-
-    def has_newest_protocol() -> bool:
-        group = json.loads(cluster.sql.rest("cluster/members"))
-        return bool(group["cluster-version"] == group["newest-version"])
+            cluster.command("mirror", "create", "swapped", "--from", copy, "--to", shop, "--overwrite")
 
     released = Path(os.environ["MILLRACE_TEST_RELEASED_BINARY"])
     with Cluster(tmp_path, flags, {}, released) as cluster:
-        for mirror in mirrors:
-            run(released, *mirror, "-d", "-m", cluster.sql.address)
+        # Without a subcommand, that release starts plain jobs.
+        for mirror, arguments in mirrors.items():
+            run(released, "mirror", f"--name={mirror}", *arguments, "-d", "-m", cluster.sql.address)
         insert_and_await(1)
         versions = first_row_versions()
-
-        # The new command also works with the old cluster.
-        check_swap_is_refused()
-        cluster.command("mirror", "--from", alias(shop), "--to", alias(copy), "--stop")
-        cluster.command(*mirrors[0], "-d")
 
         # The leader adopts the old jobs as they are, and later replaces them with its own.
         old_jobs = set(cluster.sql.jobs())
         cluster.restart()
         insert_and_await(2)
         check_swap_is_refused()
-        until(has_newest_protocol)
         adopted = json.loads(cluster.command("mirror", "list", "--json"))["mirrors"]
-        assert len(adopted) == len(mirrors) and {mirror["jobId"] for mirror in adopted} == old_jobs
-        for mirror in adopted:
-            cluster.command("mirror", "stop", mirror["name"])
-            cluster.command("mirror", "resume", mirror["name"])
-        insert_and_await(3)
-
+        assert {mirror["jobId"] for mirror in adopted} == old_jobs
         for mirror in mirrors:
-            cluster.command(*mirror, "--stop")
-            cluster.command(*mirror, "-d")
+            cluster.command("mirror", "pause", mirror)
+            cluster.command("mirror", "resume", mirror)
             until(functools.partial(unfinished, cluster, mirror), [])
-            with pytest.raises(RuntimeError, match="already"):
-                run(released, *mirror, "-d", "-m", cluster.sql.address)
-        insert_and_await(4)
+        insert_and_await(3)
         assert first_row_versions() == versions
 
-        for mirror in commands(f"{shop}?sslmode=disable", copy, s3):
-            cluster.command(*mirror, "--remove")
+        for mirror in mirrors:
+            cluster.command("mirror", "remove", mirror)
     assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'released'") == []

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from clients import BINARY, Postgres
+from clients import Postgres
 from mirrors import ACCOUNTS, SEED, TABLES, Cluster, difference, initialize, load
-from services import run, until
+from services import until
 from test_mirror import database, psql
 
 KILLS = 10
@@ -73,10 +73,10 @@ def test_the_sums_of_pgbench_agree_at_every_reading(seed: int, tmp_path: Path, p
     rng = random.Random(seed)
     shop, copy = database(postgres, f"sums_{seed}"), database(postgres, f"sums_copy_{seed}")
     initialize(shop)
-    mirror = ["mirror", "--from", shop, "--to", copy]
+    mirror = f"sums_{seed}"
     with Cluster(tmp_path, [], {}) as cluster, contextlib.ExitStack() as loading:
         loading.enter_context(load(shop, seed))
-        cluster.command(*mirror, "-d")
+        cluster.command("mirror", "create", mirror, "--from", shop, "--to", copy)
         cluster.kill_within(1, rng)
         # The tables appear one by one, as their snapshots end.
         until(lambda: psql(copy, "SELECT tablename FROM pg_tables WHERE tablename LIKE 'pgbench%'"), sorted(TABLES))
@@ -93,5 +93,5 @@ def test_the_sums_of_pgbench_agree_at_every_reading(seed: int, tmp_path: Path, p
             catch_up(shop, transactions)
         for name in TABLES:
             assert difference(psql(copy, f"TABLE {name}"), psql(shop, f"TABLE {name}")) == {}, name
-        assert run(BINARY, *mirror, "--verify").count("equal") == len(TABLES)
-        cluster.command(*mirror, "--remove")
+        assert cluster.command("mirror", "verify", mirror).count("equal") == len(TABLES)
+        cluster.command("mirror", "remove", mirror)

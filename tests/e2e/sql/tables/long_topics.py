@@ -13,7 +13,7 @@ from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient
 from mirrors import Cluster
 from services import WAIT_S_MAX, run, server, until
 from test_mirror import database, psql
-from test_mirror_topics import Mirror, create_tables
+from test_mirror_topics import KafkaMirror, create_tables
 
 BROKER_SETTINGS = [
     "auto.create.topics.enable=false",
@@ -38,7 +38,8 @@ def allow(admin: AdminClient, topic: str, operation: str, user: str = "User:*") 
 
 @pytest.mark.parametrize("guarantee", ["exactly-once", "at-least-once"])
 def test_unusable_topics_pause_only_their_tables(postgres: Postgres, strict: Kafka, tmp_path: Path, guarantee: str) -> None:
-    shop = database(postgres, guarantee.replace("-", "_"))
+    name = guarantee.replace("-", "_")
+    shop = database(postgres, name)
     troubled = ["missing", "hidden", "readonly", "deleted", "revoked", "large"]
     create_tables(shop, ["healthy", *troubled])
     admin = AdminClient({"bootstrap.servers": strict.address})
@@ -47,11 +48,11 @@ def test_unusable_topics_pause_only_their_tables(postgres: Postgres, strict: Kaf
         psql(shop, "".join(f"INSERT INTO {table} SELECT generate_series({first}, {last});" for table in tables))
 
     with Cluster(tmp_path, [], {}) as cluster:
-        mirror = Mirror(cluster.sql, shop, strict, (f"--sink=guarantee={guarantee}",))
+        mirror = KafkaMirror(cluster.sql, name, strict)
         mirror.create_topics(["healthy", *troubled[1:]], {})
         allow(admin, mirror.topic("hidden"), "ALL", "User:other")
         allow(admin, mirror.topic("readonly"), "READ")
-        mirror.run("-d")
+        mirror.start(shop, f"--sink=guarantee={guarantee}")
         insert(["deleted", "revoked", "large", "healthy"], 0, 0)
         until(lambda: mirror.ids("healthy"), [0])
 
@@ -90,25 +91,26 @@ def test_unusable_topics_pause_only_their_tables(postgres: Postgres, strict: Kaf
         until(mirror.paused, set(troubled))
         assert all(2001 not in mirror.ids(table) for table in troubled)
 
-        mirror.run(*(f"--resync={table}" for table in troubled))
+        mirror.run("resync", *troubled)
         expected = [sorted(map(int, psql(shop, f"SELECT id FROM {table}"))) for table in troubled]
         until(lambda: [mirror.ids(table) for table in troubled] == expected)
         until(mirror.paused, set())
-        mirror.run("--remove")
+        mirror.run("remove")
 
 
 @pytest.mark.parametrize("guarantee", ["exactly-once", "at-least-once"])
 def test_a_topic_that_returns_with_fewer_partitions_pauses_only_its_table(
     postgres: Postgres, strict: Kafka, tmp_path: Path, guarantee: str
 ) -> None:
-    shop = database(postgres, "shrunk_" + guarantee.replace("-", "_"))
+    name = "shrunk_" + guarantee.replace("-", "_")
+    shop = database(postgres, name)
     create_tables(shop, ["healthy", "shrunk"])
     psql(shop, "INSERT INTO shrunk VALUES (0)")
 
     with Cluster(tmp_path, [], {}) as cluster:
-        mirror = Mirror(cluster.sql, shop, strict, (f"--sink=guarantee={guarantee}",))
+        mirror = KafkaMirror(cluster.sql, name, strict)
         mirror.create_topics(["healthy", "shrunk"], {})
-        mirror.run("-d")
+        mirror.start(shop, f"--sink=guarantee={guarantee}")
         until(lambda: mirror.ids("shrunk"), [0])
 
         mirror.recreate_topic("shrunk", 1)
@@ -119,10 +121,10 @@ def test_a_topic_that_returns_with_fewer_partitions_pauses_only_its_table(
 
         # A snapshot into an empty topic uses all of its partitions.
         mirror.recreate_topic("shrunk", PARTITIONS + 1)
-        mirror.run("--resync=shrunk")
+        mirror.run("resync", "shrunk")
         until(lambda: mirror.ids("shrunk") != [])
         until(lambda: mirror.detail("shrunk"), "")
-        mirror.run("--remove")
+        mirror.run("remove")
 
 
 def test_an_idle_mirror_reports_an_outage(postgres: Postgres, tmp_path: Path) -> None:
@@ -136,9 +138,9 @@ def test_an_idle_mirror_reports_an_outage(postgres: Postgres, tmp_path: Path) ->
 
     with Cluster(tmp_path, [], {}) as cluster:
         with server("kafka") as broker:
-            mirror = Mirror(cluster.sql, shop, Kafka(broker["address"]))
+            mirror = KafkaMirror(cluster.sql, "outage", Kafka(broker["address"]))
             mirror.create_topics(["t"], {})
-            mirror.run("-d")
+            mirror.start(shop)
             until(lambda: mirror.ids("t"), [1])
             until(unavailable_ms, 0)
 
@@ -153,9 +155,10 @@ def test_a_mirror_of_the_previous_release_resumes(postgres: Postgres, strict: Ka
 
     released = Path(os.environ["MILLRACE_TEST_RELEASED_BINARY"])
     with Cluster(tmp_path, [], {}, released) as cluster:
-        mirror = Mirror(cluster.sql, shop, strict, ("-Dparallelism.default=2",))
+        mirror = KafkaMirror(cluster.sql, "released_topics", strict)
         mirror.create_topics(["t"], {})
-        run(released, *mirror.arguments(), "-d")
+        settings = ["--from", shop, "--to", f"kafka://{strict.address}", "-Dparallelism.default=2"]
+        run(released, "mirror", "create", mirror.name, *settings, "-m", cluster.sql.address)
         until(lambda: mirror.ids("t"), [1])
 
         cluster.restart()
@@ -163,10 +166,10 @@ def test_a_mirror_of_the_previous_release_resumes(postgres: Postgres, strict: Ka
         psql(shop, "INSERT INTO t VALUES (2)")
         until(lambda: mirror.ids("t"), [1, 2])
 
-        mirror.run("--stop")
+        mirror.run("pause")
         psql(shop, "INSERT INTO t VALUES (3)")
-        mirror.run("-d")
+        mirror.run("resume")
         until(lambda: mirror.ids("t"), [1, 2, 3])
         assert len(strict.read(mirror.topic("t"))) == 3
         assert mirror.detail("t") == ""
-        mirror.run("--remove")
+        mirror.run("remove")

@@ -4,11 +4,14 @@ import contextlib
 import functools
 import json
 import re
-import signal
 import subprocess
 import threading
+import urllib.error
+import urllib.request
+from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import Any
 
 import boto3
 import pytest
@@ -17,9 +20,55 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from clients import BINARY, Kafka, Postgres, Sql, standalone, table
 from pyiceberg.catalog import Catalog, load_catalog
-from services import PASSWORD, ROOT, run, until
+from services import PASSWORD, ROOT, WAIT_S_MAX, run, until
 
 KEYS = ["s3.access-key=${secret:lake_id}", "s3.secret-key=${secret:lake}"]
+# A mirror that fails before its first checkpoint stops, and leaves nothing to resume from.
+NO_CHECKPOINT = "-Dexecution.checkpointing.interval=1000h"
+
+
+@dataclass
+class Mirror:
+    sql: Sql
+    name: str
+
+    def run(self, action: str, *flags: str) -> str:
+        return run(BINARY, "mirror", action, self.name, "-m", self.sql.address, *flags)
+
+    def create(self, source: str, target: str, *flags: str) -> str:
+        return self.run("create", "--from", source, "--to", target, *flags)
+
+    def warnings(self, action: str, *flags: str) -> str:
+        command = [str(BINARY), "mirror", action, self.name, "-m", self.sql.address, *flags]
+        ended = subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_S_MAX, check=False)
+        assert ended.returncode == 0, ended.stderr
+        return ended.stderr
+
+    def status(self) -> Any:
+        return json.loads(self.run("describe", "--json"))
+
+    def states(self) -> dict[str, str]:
+        return {table["name"].removeprefix("public."): table["state"] for table in self.status()["tables"]}
+
+    def request(self, method: str, path: str = "", body: object = None) -> tuple[int, Any]:
+        url = f"http://{self.sql.address}/mirrors/{self.name}{path}"
+        data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+        try:
+            with urllib.request.urlopen(request, timeout=2 * WAIT_S_MAX) as response:
+                return response.status, json.load(response)
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code, json.load(error)
+
+
+def lake_url(s3: dict[str, str]) -> str:
+    return f"iceberg+{s3['catalog']}?warehouse=s3://mirrors"
+
+
+def lake_flags(s3: dict[str, str], commit_interval: str) -> list[str]:
+    access = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
+    return [f"--sink={option}" for option in [*access, *KEYS, f"commit-interval={commit_interval}"]]
 
 
 def psql(url: str, statements: str) -> list[str]:
@@ -54,12 +103,14 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
     assert "public.orders: 2 rows, equal\npublic.stock: 1 row, equal" in printed[1]
     assert psql(copy, "TABLE orders") == ["1|tea|2.50", "2|milk|"]
     assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'first_shop'; TABLE pg_publication") == []
+
+    mirror = Mirror(sql, "shop")
+    with pytest.raises(RuntimeError, match="public.(orders|stock) has rows already"):
+        mirror.create(shop, copy, NO_CHECKPOINT)
     psql(copy, "UPDATE orders SET item = 'rum' WHERE id = 2; INSERT INTO stock VALUES ('gin', 1)")
     with pytest.raises(RuntimeError, match='(?s)id = 2 differs.*item = "gin" is only in the copy'):
-        run(BINARY, "mirror", "--from", shop, "--to", copy, "--verify", "--wait=0s")
-    with pytest.raises(RuntimeError, match="public.(orders|stock) has rows already"):
-        run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d")
-    run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d", "--overwrite")
+        mirror.run("verify", "--wait=0s")
+    mirror.create(shop, copy, "--overwrite")
     until(lambda: psql(copy, "TABLE orders; TABLE stock"), psql(shop, "TABLE orders; TABLE stock"))
     # No look at the catalog sees the columns that these changes have.
     psql(shop, "BEGIN; ALTER TABLE orders ADD e int; UPDATE orders SET e = 4; ALTER TABLE orders RENAME e TO f; COMMIT")
@@ -69,18 +120,25 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
     both = "SELECT to_jsonb(o) -> 'f' FROM orders o; TABLE stock"
     until(lambda: psql(copy, both), psql(shop, both))
     psql(copy, "ALTER TABLE stock ALTER amount TYPE numeric")
-    assert "equal" in run(BINARY, "mirror", "--from", shop, "--to", copy, "--table=stock", "--verify", "--wait=0s")
+    assert "public.stock: 2 rows, equal" in mirror.run("verify")
     psql(shop, "CREATE TABLE lists (a int[] PRIMARY KEY); INSERT INTO lists VALUES ('{7}'), ('[0:0]={7}')")
     until(lambda: psql(copy, "SELECT to_regclass('lists')"), ["lists"])
     psql(shop, "INSERT INTO lists VALUES ('[5:5]={7}')")
     until(lambda: psql(copy, "TABLE lists"), ["[0:0]={7}", "[5:5]={7}", "{7}"])
     psql(copy, "UPDATE lists SET a = '[6:6]={7}' WHERE a[5] = 7")
     with pytest.raises(RuntimeError, match=re.escape('"[5:5]={7}" is missing in the copy')):
-        run(BINARY, "mirror", "--from", shop, "--to", copy, "--table=lists", "--verify", "--wait=0s")
-    run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
-    onto_itself = ["mirror", "-m", sql.address, "--from", shop, "--to", shop.replace("127.0.0.1", "localhost")]
+        mirror.run("verify", "--wait=0s")
+    mirror.run("remove")
     with pytest.raises(RuntimeError, match="to the same table"):
-        run(BINARY, *onto_itself, "-d", "--overwrite")
+        mirror.create(shop, shop.replace("127.0.0.1", "localhost"), "--overwrite")
+
+
+def test_flags_without_a_subcommand_are_refused_with_the_upgrade_step() -> None:
+    urls = ["--from", "postgres://127.0.0.1:9/shop", "--to", "postgres://127.0.0.1:9/copy"]
+    for flags in [urls, ["-m", "127.0.0.1:9", *urls, "--status"], ["--name=shop", *urls, "-d"]]:
+        with pytest.raises(RuntimeError, match="Find its name with `millrace mirror list`"):
+            run(BINARY, "mirror", *flags)
+    assert "create" in run(BINARY, "mirror", "--help")
 
 
 def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
@@ -92,28 +150,19 @@ def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
     monkeypatch.setenv("MILLRACE_SECRET_LAKE_ID", s3["access_key"])
     monkeypatch.setenv("MILLRACE_SECRET_LAKE", s3["secret_key"])
     monkeypatch.setenv("MILLRACE_SECRET_SHOP", PASSWORD)
-    sink = [
-        f"catalog.client-id={s3['access_key']}",
-        "catalog.client-secret=${secret:lake}",
-        f"s3.endpoint={s3['endpoint']}",
-        *KEYS,
-    ]
-    mirror = [str(BINARY), "mirror", "--from", shop.replace("test@", "reader@"), "--source=password=${secret:shop}"]
-    mirror += [
-        f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors",
-        "--sink=commit-interval=2s",
-        *(f"--sink={it}" for it in sink),
-    ]
+    settings = [shop.replace("test@", "reader@"), lake_url(s3), "--source=password=${secret:shop}", *lake_flags(s3, "2s")]
     flags = [f"--http-origin={s3['endpoint']}", f"--http-origin={s3['catalog']}"]
     load = ["pgbench", "--no-vacuum", "--transactions=150", shop]
     with standalone(tmp_path, flags, {}) as address:
+        mirror = Mirror(Sql(address, tmp_path), "bench")
         with pytest.raises(RuntimeError, match="pgbench_history REPLICA IDENTITY FULL") as refusal:
-            run(*mirror, "-m", address, "-d")
+            mirror.create(*settings)
         # The login gets only what the error names.
         psql(shop, "\n".join(re.findall(r"^  (.*;)$", str(refusal.value), re.MULTILINE)))
-        run(*mirror, "-m", address, "-d")
+        mirror.create(*settings)
         run(*load)
     with standalone(tmp_path, flags, {}) as address:
+        mirror = Mirror(Sql(address, tmp_path), "bench")
         with subprocess.Popen(load, stdout=subprocess.DEVNULL):
             psql(shop, "ALTER TABLE pgbench_tellers ADD note int; ALTER TABLE pgbench_history ADD mark int DEFAULT 7")
         psql(shop, "UPDATE pgbench_tellers SET note = tid; DELETE FROM pgbench_history WHERE tid = 3; TRUNCATE pgbench_branches")
@@ -126,95 +175,78 @@ def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
         for name, columns in [("accounts", "id, abalance"), ("tellers", "tbalance, note, long"), ("history", "aid, delta, mark")]:
             expected = psql(shop, f"SELECT {columns} FROM pgbench_{name}")
             until(functools.partial(lines, lake, f"bench.pgbench_{name}", *columns.split(", ")), expected)
-        until(lambda: 'infinity in "since", "till"' in run(*mirror, "-m", address, "--status"))
+        until(lambda: 'infinity in "since", "till"' in mirror.run("describe"))
         branches = lake.load_table("bench.pgbench_branches")
         until(lambda: branches.refresh().scan("bbalance IS NULL").to_arrow().num_rows, 1)
-        verified = run(*mirror, "--verify")
+        verified = mirror.run("verify")
         assert (verified.count("equal"), verified.count("warning")) == (4, 2)
-        run(*mirror, "-m", address, "--remove")
+        mirror.run("remove")
 
 
 def test_removing_a_mirror_commits_before_its_interval(sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog) -> None:
     shop = database(postgres, "hourly")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
-    sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
-    mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors"]
-    mirror += [f"--sink={option}" for option in [*sink, *KEYS, "commit-interval=1h"]]
-    run(*mirror, "-d", "-Dexecution.checkpointing.interval=300ms")
-    until(lambda: "public.t: streaming" in run(*mirror, "--status"))
+    mirror = Mirror(sql, "hourly")
+    mirror.create(shop, lake_url(s3), *lake_flags(s3, "1h"), "-Dexecution.checkpointing.interval=300ms")
+    until(mirror.states, {"t": "streaming"})
     assert lines(lake, "hourly.t", "id") == ["1"]
 
     (position,) = psql(shop, "INSERT INTO t VALUES (2); SELECT pg_current_wal_lsn()")
     is_read = f"SELECT confirmed_flush_lsn >= '{position}' FROM pg_replication_slots WHERE database = 'hourly'"
     until(lambda: psql(shop, is_read), ["t"])
-    run(*mirror, "--remove")
+    mirror.run("remove")
     assert lines(lake, "hourly.t", "id") == ["1", "2"]
 
 
 def test_a_mirror_enters_another_namespace_only_with_all_rows(
-    sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog, monkeypatch: pytest.MonkeyPatch
+    sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog
 ) -> None:
     shop = database(postgres, "moving")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
-    sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
-    mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, "--name=moving"]
-    mirror += [f"--sink={option}" for option in [*sink, *KEYS, "commit-interval=0s"]]
-    default = f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors"
+    mirror, second = Mirror(sql, "moving"), Mirror(sql, "moving_too")
+    default, flags = lake_url(s3), lake_flags(s3, "0s")
     chosen = f"{default}&namespace=chosen"
-    run(*mirror, chosen, "-d")
-    run(*mirror, chosen, "--stop")
+    mirror.create(shop, chosen, *flags)
+    mirror.run("pause")
 
     psql(shop, "INSERT INTO t VALUES (2)")
-    for flags in [[default], [default, "--resync=*"], [chosen, "--sink=namespace=other"]]:
-        with pytest.raises(RuntimeError, match="last wrote to another"):
-            run(*mirror, *flags, "-d")
-    run(*mirror, default, "--overwrite", "-d")
+    for change in [["--to", default], ["--to", default, "--resync=*"], ["--sink=namespace=other"]]:
+        with pytest.raises(RuntimeError, match="add --overwrite"):
+            mirror.run("alter", *change)
+    assert "an earlier target keeps its rows" in mirror.warnings("alter", "--to", default, "--overwrite")
     until(lambda: lines(lake, "moving.t", "id"), ["1", "2"])
-    run(*mirror, default, "--remove")
 
-    monkeypatch.setenv("MILLRACE_SECRET_LAKE_ID", s3["access_key"])
-    monkeypatch.setenv("MILLRACE_SECRET_LAKE", s3["secret_key"])
-    assert 'its tables in the namespace "chosen"' in run(*mirror, chosen, "--remove")
-
-    # Without a checkpoint, the refused job leaves nothing to resume from.
-    no_checkpoint = "-Dexecution.checkpointing.interval=1000h"
-    with pytest.raises(RuntimeError, match="(?s)has rows already.*The job was cancelled"):
-        run(*mirror, chosen, no_checkpoint, "-d")
-    run(*mirror, chosen, "--overwrite", "-d")
-    until(lambda: lines(lake, "chosen.t", "id"), ["1", "2"])
-
-    second = [argument.replace("--name=moving", "--name=moving_too") for argument in mirror]
-    with pytest.raises(RuntimeError, match='(?s)belongs to the mirror "moving".*retains no WAL'):
-        run(*second, chosen, no_checkpoint, "--overwrite", "-d")
+    # The table that the mirror has left still belongs to it.
+    with pytest.raises(RuntimeError, match='belongs to the mirror "moving"'):
+        second.create(shop, chosen, *flags, NO_CHECKPOINT, "--overwrite")
     assert len(sql.jobs()) == 1
-    assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'moving'") == ["millrace_mirror_moving"]
+    second.create(shop, chosen, *flags, "--overwrite", "--sink=take-over=true")
+    until(lambda: lines(lake, "chosen.t", "id"), ["1", "2"])
+    second.run("remove")
 
-    with pytest.raises(RuntimeError, match="already running"):
-        run(*mirror, chosen, "--overwrite", "-d")
-    run(*mirror, chosen, "--remove")
+    with pytest.raises(RuntimeError, match="has rows already"):
+        second.create(shop, chosen, *flags, NO_CHECKPOINT)
+    second.run("remove")
+    mirror.run("remove")
+    assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'moving'") == []
 
 
-def test_topics_get_keys_and_tombstones_through_ctrl_c(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+def test_topics_get_keys_and_tombstones_across_a_pause(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
     shop = database(postgres, "topics")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')")
-    mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, "--to", f"kafka://{kafka.address}"]
-    with subprocess.Popen(mirror, stdout=subprocess.DEVNULL) as attached:
-        try:
-            until(lambda: len(kafka.read("topics.public.t")), 1)
-        finally:
-            attached.send_signal(signal.SIGINT)
-    assert attached.returncode == 0
-    assert [job["state"] for job in json.loads(sql.rest("jobs/overview"))["jobs"] if "topics" in job["name"]] == ["FINISHED"]
-    with pytest.raises(RuntimeError, match="last wrote to another"):
-        run(*mirror, "--sink=topic-prefix=other", "-d")
-    # The same command goes on with the changes, and does not copy the row again.
+    mirror = Mirror(sql, "topics")
+    mirror.create(shop, f"kafka://{kafka.address}")
+    until(lambda: len(kafka.read("topics.public.t")), 1)
+    assert json.loads(mirror.run("pause", "--json"))["jobStatus"] == "FINISHED"
+
+    # The mirror continues with the changes, and does not copy the row again.
     psql(shop, "UPDATE t SET v = 'b'; DELETE FROM t")
-    run(*mirror, "-d")
+    mirror.run("resume")
     until(
         lambda: [(it.key(), it.value() and json.loads(it.value())["op"]) for it in kafka.read("topics.public.t")],
         [(b'{"id":1}', op) for op in ["r", "u", "d", None]],
     )
-    run(*mirror, "--remove")
+    mirror.run("remove")
 
 
 def test_tables_of_one_slot_are_joined_into_iceberg(sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog) -> None:

@@ -1,28 +1,19 @@
 """The advice of `millrace mirror` and of its manual works when it is followed to the letter."""
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
-from clients import BINARY, Postgres, Sql
-from services import ROOT, WAIT_S_MAX, run, server, until
-from test_mirror import database, psql
-from test_mirror_tables import Mirror
+from clients import Postgres, Sql
+from services import ROOT, run, server, until
+from test_mirror import Mirror, database, psql
 
 
-def warnings(mirror: Mirror, *flags: str) -> str:
-    command = [str(BINARY), "mirror", "-m", mirror.sql.address, "--from", mirror.source, "--to", mirror.target, *flags]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_S_MAX, check=False)
-    assert ended.returncode == 0, ended.stderr
-    return ended.stderr
-
-
-def follow_manual(mirror: Mirror, folder: Path, page: str, words: str) -> None:
+def follow_manual(shop: str, copy: str, folder: Path, page: str, words: str) -> None:
     """Runs the page's only block of commands that has these words."""
     blocks = re.findall(r"```text\n(.*?)```", (ROOT / "docs/connect" / page).read_text(), re.DOTALL)
     (block,) = (block for block in blocks if words in block)
-    run("bash", "-ec", f"cd '{folder}'; SHOP={mirror.source} COPY={mirror.target}\n{block}")
+    run("bash", "-ec", f"cd '{folder}'; SHOP={shop} COPY={copy}\n{block}")
 
 
 def test_a_paused_table_names_the_statement_that_a_dumped_target_needs(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
@@ -39,9 +30,9 @@ def test_a_paused_table_names_the_statement_that_a_dumped_target_needs(sql: Sql,
     }
     psql(shop, """CREATE TYPE "Mood" AS ENUM ('a'); CREATE TYPE tag AS ENUM ('a'); CREATE DOMAIN digit int CHECK (VALUE < 10)""")
     psql(shop, "".join(f'CREATE TABLE {name} (id int PRIMARY KEY, "V" {kind});' for name, (kind, _, _) in cases.items()))
-    mirror = Mirror(sql, shop, copy)
-    follow_manual(mirror, tmp_path, "mirror-reference.md", "pg_dump")
-    assert "sequences, such as" not in warnings(mirror, "-d")
+    mirror = Mirror(sql, "relaxed")
+    follow_manual(shop, copy, tmp_path, "mirror-reference.md", "pg_dump")
+    assert "sequences, such as" not in mirror.warnings("create", "--from", shop, "--to", copy)
     until(mirror.states, dict.fromkeys(cases, "streaming"))
 
     psql(shop, "".join(f"{change}; INSERT INTO {name} VALUES (1, {value});" for name, (_, change, value) in cases.items()))
@@ -49,7 +40,7 @@ def test_a_paused_table_names_the_statement_that_a_dumped_target_needs(sql: Sql,
 
     def count_paused_tables() -> int:
         nonlocal status
-        status = mirror.run("--status")
+        status = mirror.run("describe")
         return status.count(": paused: ")
 
     until(count_paused_tables, len(cases))
@@ -58,10 +49,10 @@ def test_a_paused_table_names_the_statement_that_a_dumped_target_needs(sql: Sql,
     assert "skip" not in status
 
     psql(copy, "".join(re.findall(r"run this in the target: (.*;) then resync", status)))
-    mirror.run("--overwrite", "-d")
+    mirror.run("alter", "--overwrite")
     rows = "".join(f"TABLE {name};" for name in cases)
     until(lambda: psql(copy, rows), psql(shop, rows))
-    mirror.run("--remove")
+    mirror.run("remove")
 
 
 def test_the_copy_takes_inserts_after_the_cutover_of_the_manual(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
@@ -72,51 +63,27 @@ def test_the_copy_takes_inserts_after_the_cutover_of_the_manual(sql: Sql, postgr
         CREATE TABLE t (id serial PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY, down int DEFAULT nextval('"it''s 100%"'));
         CREATE TABLE unused (id serial PRIMARY KEY); ALTER SEQUENCE unused_id_seq RESTART 50"""
     psql(shop, f"{schema}; INSERT INTO t SELECT FROM generate_series(1, 3)")
-    mirror = Mirror(sql, shop, copy)
-    follow_manual(mirror, tmp_path, "mirror-reference.md", "pg_dump")
-    assert "sequences, such as that of public.t." in warnings(mirror, "-d")
+    mirror = Mirror(sql, "cutover")
+    follow_manual(shop, copy, tmp_path, "mirror-reference.md", "pg_dump")
+    assert "sequences, such as that of public.t." in mirror.warnings("create", "--from", shop, "--to", copy)
     until(lambda: psql(copy, "TABLE t"), psql(shop, "TABLE t"))
-    assert "Switching to the copy" in warnings(mirror, "--remove")
+    assert "Switching to the copy" in mirror.warnings("remove")
 
-    follow_manual(mirror, tmp_path, "mirror.md", "diff")
-    follow_manual(mirror, tmp_path, "mirror.md", "setval")
+    follow_manual(shop, copy, tmp_path, "mirror.md", "diff")
+    follow_manual(shop, copy, tmp_path, "mirror.md", "setval")
     inserts = "INSERT INTO t DEFAULT VALUES RETURNING *; INSERT INTO unused DEFAULT VALUES RETURNING *"
     assert psql(copy, inserts) == ["4|4|-4", "50"]
 
     psql(copy, "ALTER TABLE t ALTER down DROP DEFAULT")
     with pytest.raises(RuntimeError, match="down integer DEFAULT"):
-        follow_manual(mirror, tmp_path, "mirror.md", "diff")
-
-
-def test_a_removed_mirror_can_release_the_targets_that_it_left_behind(sql: Sql, postgres: Postgres) -> None:
-    shop = database(postgres, "leaving")
-    psql(shop, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
-    old, new, wrong = (Mirror(sql, shop, database(postgres, f"leaving_{name}")) for name in ["old", "new", "wrong"])
-    name = "--name=leaving"
-    old.run(name, "-d")
-    with pytest.raises(RuntimeError, match="(?s)no mirror named typo.*leaving"):
-        old.run("--name=typo", "--stop")
-    assert "leaving_wrong, so nothing was removed" in wrong.run("--remove")
-    old.run("--stop")
-
-    moved = warnings(new, name, "--overwrite", "-d")
-    assert 'moves away from the database "leaving_old"' in moved
-    assert "this one needs --overwrite" not in moved
-    new.run("--stop")
-    assert 'last wrote to the database "leaving_new"' in warnings(wrong, name, "--remove")
-
-    for mirror in old, new:
-        assert "Removed the mirror's ownership" in mirror.run(name, "--remove")
-        assert psql(mirror.target, "TABLE millrace_sink_tables") == []
-    with pytest.raises(RuntimeError, match="no mirror named leaving"):
-        old.run(name, "--remove")
+        follow_manual(shop, copy, tmp_path, "mirror.md", "diff")
 
 
 def test_a_mirror_warns_that_it_counts_as_a_synchronous_standby(sql: Sql, postgres: Postgres) -> None:
     with server("postgres", "synchronous_commit=local", "synchronous_standby_names=*") as address:
         shop = f"postgres://test@127.0.0.1:{address['port']}/postgres"
         psql(shop, "CREATE TABLE t (id int PRIMARY KEY)")
-        mirror = Mirror(sql, shop, database(postgres, "synchronous_copy"))
-        for flag in "-d", "--status":
-            assert warnings(mirror, flag).count("as a synchronous standby") == 1
-        mirror.run("--remove")
+        mirror = Mirror(sql, "synchronous")
+        for flags in [["create", "--from", shop, "--to", database(postgres, "synchronous_copy")], ["describe"]]:
+            assert mirror.warnings(*flags).count("as a synchronous standby") == 1
+        mirror.run("remove")

@@ -1,15 +1,16 @@
-"""A stopped mirror outlasts the expiry of the job history and a restart of the cluster."""
+"""A stopped mirror outlasts the expiry of its jobs. A new leader first adopts those that were started as plain jobs."""
 
 import json
+import tarfile
 from pathlib import Path
 
-import pytest
 from clients import Postgres
 from mirrors import Cluster
-from services import until
-from test_mirror import database, psql
+from services import ROOT, until
+from test_mirror import Mirror, database, psql
 
-SHORT_HISTORY = ["-D", "jobstore.expiration-time=1"]
+# Only the job that has ended last stays in the history, whatever the date is.
+SHORT_HISTORY = ["-D", "jobstore.max-capacity=1"]
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, secret text); INSERT INTO t VALUES (1, 'x')"
 EXCLUSION = "--exclude-column=t.secret"
 
@@ -18,71 +19,85 @@ def history(cluster: Cluster) -> set[str]:
     return {job["id"] for job in json.loads(cluster.sql.rest("jobs"))["jobs"]}
 
 
-def await_expiry(cluster: Cluster, source: str, target: str) -> None:
-    """Waits until the cluster has forgotten a mirror that was removed after all earlier jobs had ended."""
-    mirror = ["mirror", "--from", source, "--to", target]
+def end_a_job(cluster: Cluster, source: str, target: str) -> None:
+    """Jobs expire when another one ends."""
+    mirror = Mirror(cluster.sql, "passing")
+    mirror.create(source, target, "--overwrite")
+    mirror.run("remove")
 
-    def run_and_remove() -> str:
-        job: str = json.loads(cluster.command(*mirror, "--overwrite", "-d", "--json"))["jobid"]
-        cluster.command(*mirror, "--remove")
-        return job
 
-    def has_expired() -> bool:
-        # Jobs expire when another one ends.
-        run_and_remove()
-        return removed not in history(cluster)
+def await_expiry(cluster: Cluster, jobs: set[str], source: str, target: str) -> None:
+    def remaining() -> set[str]:
+        end_a_job(cluster, source, target)
+        return jobs & history(cluster)
 
-    removed = run_and_remove()
-    until(has_expired)
+    until(remaining, set())
 
 
 def test_stopped_and_cancelled_mirrors_keep_their_positions_and_exclusions(postgres: Postgres, tmp_path: Path) -> None:
     shop, other, stopped, cancelled = (database(postgres, f"night_{name}") for name in ["shop", "other", "stop", "cancel"])
     psql(shop, TABLE)
 
-    def mirror(copy: str, *flags: str) -> str:
-        return cluster.command("mirror", "--from", shop, "--to", copy, *flags)
-
     with Cluster(tmp_path, SHORT_HISTORY, {}) as cluster:
-        mirror(stopped, EXCLUSION, "--name=night", "-d")
-        mirror(cancelled, EXCLUSION, "-d")
+        Mirror(cluster.sql, "stopped").create(shop, stopped, EXCLUSION)
+        Mirror(cluster.sql, "stopped").run("pause")
+
+        # This one is a plain job, which the next leader adopts while it runs.
+        bundle = str(tmp_path / "mirror.mrb")
+        Mirror(cluster.sql, "cancelled").create(shop, cancelled, EXCLUSION, "--sink=timeout=50s", "--bundle", bundle)
+        cluster.command("run", "-d", "-Dexecution.checkpointing.interval=1 s", bundle)
+        until(lambda: psql(cancelled, "SELECT to_regclass('t')"), ["t"])
         until(lambda: psql(stopped, "TABLE t") + psql(cancelled, "TABLE t"), ["1", "1"])
-        row_version = psql(cancelled, "SELECT xmin FROM t")
-        mirror(stopped, "--stop")
-        cluster.command("cancel", cluster.job())
-        until(cluster.sql.jobs, [])
+        row_versions = [psql(copy, "SELECT xmin FROM t") for copy in [stopped, cancelled]]
 
         cluster.restart()
-        await_expiry(cluster, shop, other)
+        mirrors = [Mirror(cluster.sql, name) for name in ["stopped", "cancelled"]]
+        until(lambda: mirrors[1].request("GET")[1].get("jobId"), cluster.job())
+        assert mirrors[1].status()["definition"]["sink"] == {"timeout": "50s"}
+        cluster.command("cancel", "--keep-checkpoints", cluster.job())
+        await_expiry(cluster, history(cluster), shop, other)
+
         psql(shop, "INSERT INTO t VALUES (2, 'y')")
-        for copy in [stopped, cancelled]:
-            with pytest.raises(RuntimeError, match="Its replication slot retains"):
-                mirror(copy, "--status")
-            with pytest.raises(RuntimeError, match="last ran with --exclude-column"):
-                mirror(copy, "-d")
-
-        mirror(stopped, EXCLUSION, "--resync=t", "-d")
-        mirror(cancelled, EXCLUSION, "-d")
+        for mirror in mirrors:
+            assert "Its replication slot retains" in mirror.run("describe")
+            mirror.run("resume")
         until(lambda: psql(stopped, "TABLE t") + psql(cancelled, "TABLE t"), ["1", "2", "1", "2"])
-        assert psql(cancelled, "SELECT xmin FROM t WHERE id = 1") == row_version
+        assert [psql(copy, "SELECT xmin FROM t WHERE id = 1") for copy in [stopped, cancelled]] == row_versions
 
-        mirror(stopped, "--remove")
-        mirror(cancelled, "--remove")
+        for mirror in mirrors:
+            mirror.run("remove")
         until(lambda: json.loads(cluster.sql.rest("savepoints"))["savepoints"], [])
 
 
-def test_deleting_the_savepoint_does_not_lift_an_exclusion(postgres: Postgres, tmp_path: Path) -> None:
-    shop = database(postgres, "unsaved")
-    psql(shop, TABLE)
-    mirror = ["mirror", "--from", shop, "--to", database(postgres, "unsaved_copy")]
+def test_a_stopped_mirror_of_release_0_7_is_adopted_before_its_job_expires(postgres: Postgres, tmp_path: Path) -> None:
+    """`tests/released/make-mirror` has recorded the cluster."""
+    shop, copy, other = (database(postgres, f"recorded_{name}") for name in ["shop", "copy", "other"])
+    psql(shop, f"{TABLE}; CREATE TABLE salaries (id int PRIMARY KEY)")
+    with tarfile.open(ROOT / "tests/released/fe61cee2/mirror.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
 
-    with Cluster(tmp_path, [], {}) as cluster:
-        cluster.command(*mirror, EXCLUSION, "-d")
-        cluster.command(*mirror, "--stop")
-        for savepoint in json.loads(cluster.sql.rest("savepoints"))["savepoints"]:
-            if not savepoint["is-checkpoint"]:
-                cluster.command("savepoints", "remove", savepoint["id"])
+    # The adoption has to read the job's bundle. While it cannot, none of the tenant's jobs expires.
+    (bundle,) = (tmp_path / "data/blobs/default/bundles").iterdir()
+    hidden = bundle.rename(tmp_path / "bundle")
+    with Cluster(tmp_path, SHORT_HISTORY, {}) as cluster:
+        (job,) = history(cluster)
+        passing = Mirror(cluster.sql, "passing")
+        passing.create(shop, other)
+        cluster.command("cancel", cluster.job())
+        assert job in history(cluster)
 
-        with pytest.raises(RuntimeError, match="last ran with --exclude-column"):
-            cluster.command(*mirror, "--overwrite", "-d")
-        cluster.command(*mirror, "--remove")
+        hidden.rename(bundle)
+        passing.run("remove")
+        await_expiry(cluster, {job}, shop, other)
+
+        cluster.restart()
+        (adopted,) = json.loads(cluster.command("mirror", "list", "--json"))["mirrors"]
+        assert (adopted["status"], adopted["jobId"], adopted["definition"]["exclude"]) == ("stopped", job, ["salaries"])
+        assert "savepoint-" in adopted["savepoint"]
+
+        # The recorded databases are gone, so the mirror starts over.
+        mirror = Mirror(cluster.sql, adopted["name"])
+        mirror.run("alter", "--from", shop, "--to", copy, "--overwrite", "--forget-renames")
+        until(mirror.states, {"t": "streaming"})
+        assert psql(copy, "TABLE t; SELECT to_regclass('salaries')") == ["", "1|x"]
+        mirror.run("remove")

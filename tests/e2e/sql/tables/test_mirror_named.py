@@ -1,18 +1,12 @@
-"""Mirrors that the cluster stores by name: the subcommands, the REST routes, and the adoption of older mirrors."""
+"""Mirrors that the cluster stores by name: the subcommands, the REST routes, and the mirrors of `millrace apply`."""
 
 import json
-import subprocess
-import urllib.error
-import urllib.request
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import pytest
 from clients import BINARY, Postgres, Sql, standalone
-from services import WAIT_S_MAX, run, until
-from test_mirror import database, psql
-from test_mirror_tables import Mirror
+from services import run, until
+from test_mirror import Mirror, database, psql
 
 TABLES = """
     CREATE TABLE t (id int PRIMARY KEY, mail text, secret text); INSERT INTO t VALUES (1, 'm', 's');
@@ -20,41 +14,20 @@ TABLES = """
 SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE database = current_database(); TABLE pg_publication"
 
 
-@dataclass
-class Named:
-    sql: Sql
-    name: str
-
-    def run(self, action: str, *flags: str) -> str:
-        return run(BINARY, "mirror", action, self.name, "-m", self.sql.address, *flags)
-
-    def warnings(self, action: str, *flags: str) -> str:
-        command = [str(BINARY), "mirror", action, self.name, "-m", self.sql.address, *flags]
-        return subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_S_MAX, check=True).stderr
-
-    def status(self) -> Any:
-        return json.loads(self.run("status", "--json"))
-
-    def request(self, method: str, path: str = "", body: object = None) -> tuple[int, Any]:
-        url = f"http://{self.sql.address}/mirrors/{self.name}{path}"
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
-        try:
-            with urllib.request.urlopen(request, timeout=2 * WAIT_S_MAX) as response:
-                return response.status, json.load(response)
-        except urllib.error.HTTPError as error:
-            with error:
-                return error.code, json.load(error)
-
-
 def names(sql: Sql) -> list[str]:
     return [mirror["name"] for mirror in json.loads(run(BINARY, "mirror", "list", "--json", "-m", sql.address))["mirrors"]]
+
+
+def apply(sql: Sql, owner: str, jobs: str) -> None:
+    file = sql.folder / "jobs.toml"
+    file.write_text(f'owner = "{owner}"\n{jobs}')
+    run(BINARY, "apply", "-m", sql.address, "-f", file)
 
 
 def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, postgres: Postgres) -> None:
     shop, copy, other = (database(postgres, f"named_{name}") for name in ["shop", "copy", "other"])
     psql(shop, TABLES)
-    mirror = Named(sql, "named-shop")
+    mirror = Mirror(sql, "named-shop")
     mirror.run("create", "--from", shop, "--to", copy, "--exclude=logs", "--exclude-column=t.secret")
     until(lambda: psql(copy, "TABLE t"), ["1|m"])
     job = mirror.status()["jobId"]
@@ -75,15 +48,13 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
             mirror.run(*flags)
     assert mirror.status()["jobId"] == job
 
-    mirror.run("stop")
+    mirror.run("pause")
     mirror.run("alter", "--exclude-column=t.mail")
-    assert "is stopped" in mirror.run("status")
+    assert "is stopped" in mirror.run("describe")
     with pytest.raises(RuntimeError, match="cannot continue from the new --from"):
         mirror.run("alter", "--from", other)
     thief = {"from": shop, "to": other, "source": {"slot": "millrace_mirror_named_shop"}}
-    assert Named(sql, "thief").request("POST", body=thief)[0] == 409
-    with pytest.raises(RuntimeError, match='last ran with --exclude-column "t.mail"'):
-        Mirror(sql, shop, copy).run("--exclude=logs", "--exclude-column=t.secret", "-d")
+    assert Mirror(sql, "thief").request("POST", body=thief)[0] == 409
 
     psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
     mirror.run("resync", "t")
@@ -103,12 +74,12 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
 def test_a_mirror_works_after_a_listed_table_was_dropped(sql: Sql, postgres: Postgres) -> None:
     shop, copy = database(postgres, "listed"), database(postgres, "listed_copy")
     psql(shop, TABLES)
-    mirror = Named(sql, "listed")
+    mirror = Mirror(sql, "listed")
     mirror.run("create", "--from", shop, "--to", copy, "--table=t", "--table=logs")
     until(lambda: psql(copy, "TABLE logs"), ["1"])
 
     psql(shop, "DROP TABLE logs")
-    mirror.run("stop")
+    mirror.run("pause")
     mirror.run("resume")
     mirror.run("resync", "t")
     psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
@@ -123,7 +94,7 @@ def test_a_mirror_works_after_a_listed_table_was_dropped(sql: Sql, postgres: Pos
 def test_a_failed_version_does_not_bring_back_an_excluded_column(sql: Sql, postgres: Postgres) -> None:
     shop, copy = database(postgres, "one_way"), database(postgres, "one_way_copy")
     psql(shop, TABLES)
-    mirror = Named(sql, "one_way")
+    mirror = Mirror(sql, "one_way")
     literal = {"from": shop, "to": copy, "source": {"password": "hunter2"}}
     unused = {"from": shop, "to": copy, "sink": {"source.password": "hunter2"}}
     for definition in [literal, unused, {"from": shop.replace("test@", "test:hunter2@"), "to": copy}]:
@@ -156,12 +127,12 @@ def test_a_failed_version_does_not_bring_back_an_excluded_column(sql: Sql, postg
 def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
     shop, copy, other = (database(postgres, f"namesake_{name}") for name in ["shop", "copy", "other"])
     psql(shop, TABLES)
-    first = Named(sql, "namesake")
+    first = Mirror(sql, "namesake")
     first.run("create", "--from", shop, "--to", copy, "--exclude=logs")
     is_active = "SELECT active FROM pg_replication_slots WHERE slot_name = 'millrace_mirror_namesake'"
 
     with standalone(tmp_path, [], {}) as address:
-        second = Named(Sql(address, tmp_path), "namesake")
+        second = Mirror(Sql(address, tmp_path), "namesake")
 
         def refusal() -> str:
             code, answer = second.request("POST", body={"from": shop, "to": other})
@@ -170,7 +141,7 @@ def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql
 
         until(lambda: psql(shop, is_active), ["t"])
         assert "is in use" in refusal()
-        first.run("stop")
+        first.run("pause")
         until(lambda: psql(shop, is_active), ["f"])
         assert "belongs to a stopped mirror" in refusal()
 
@@ -184,9 +155,9 @@ def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql
         first.run("verify", "--wait=0s")
 
     # The mirror loses its slot, and another one gets the name.
-    first.run("stop")
+    first.run("pause")
     psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_namesake')")
-    assert "resync namesake '*'" in first.run("status")
+    assert "resync namesake '*'" in first.run("describe")
     psql(shop, "SELECT pg_create_logical_replication_slot('millrace_mirror_namesake', 'pgoutput')")
     for flags in [["resync", "*"], ["alter", "--overwrite", "--forget-renames"]]:
         with pytest.raises(RuntimeError, match="is ahead of this mirror"):
@@ -203,13 +174,13 @@ def test_a_second_attempt_to_create_a_mirror_checks_its_slot_again(sql: Sql, pos
 
     with standalone(tmp_path, [], {}) as address:
         # The first job waits for more task slots than the cluster has, until the stop ends it.
-        retried = Named(Sql(address, tmp_path), "retried")
+        retried = Mirror(Sql(address, tmp_path), "retried")
         too_large = {"from": shop, "to": other, "options": {"parallelism.default": "100"}}
         _, accepted = retried.request("POST", "?wait=false", too_large)
         until(lambda: retried.request("GET")[1]["jobId"], accepted["change"])
         retried.request("POST", "/stop")
 
-        namesake = Named(sql, "retried")
+        namesake = Mirror(sql, "retried")
         namesake.run("create", "--from", shop, "--to", copy)
         until(lambda: psql(shop, "SELECT active FROM pg_replication_slots WHERE database = current_database()"), ["t"])
         assert retried.request("GET")[0] == 200
@@ -219,62 +190,54 @@ def test_a_second_attempt_to_create_a_mirror_checks_its_slot_again(sql: Sql, pos
     namesake.run("remove")
 
 
-def test_a_mirror_that_was_started_with_flags_is_adopted_without_a_snapshot(sql: Sql, postgres: Postgres) -> None:
-    shop, copy = database(postgres, "adopted"), database(postgres, "adopted_copy")
+def test_a_mirror_of_apply_is_described_verified_and_removed_by_name(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
+    shop, copy = database(postgres, "declared"), database(postgres, "declared_copy")
     psql(shop, TABLES)
-    flags = ["--name=adopted", "--table=t", "--exclude-column=t.secret", "--sink=timeout=50s", "-d"]
-    older, mirror = Mirror(sql, shop, copy), Named(sql, "adopted")
-    older.run(*flags)
-    until(lambda: psql(copy, "TABLE t"), ["1|m"])
-    row_version = psql(copy, "SELECT xmin FROM t")
-    definition = mirror.status()["definition"]
-    assert (definition["tables"], definition["sink"], definition["source"]) == (["t"], {"timeout": "50s"}, {})
+    mirror = Mirror(sql, "declared")
+    settings = [shop, copy, "--exclude=logs", f"--bundle={tmp_path}/mirror.mrb"]
+    apply(sql, "mirrors", mirror.create(*settings))
+    until(mirror.states, {"t": "streaming"})
 
-    # Each form continues from where the other one has stopped.
-    mirror.run("stop")
-    psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
-    older.run(*flags)
-    older.run("--name=adopted", "--stop")
-    psql(shop, "INSERT INTO t VALUES (3, 'o', 's')")
-    mirror.run("resume")
-    until(lambda: psql(copy, "TABLE t"), ["1|m", "2|n", "3|o"])
-    assert psql(copy, "SELECT xmin FROM t WHERE id = 1") == row_version
+    status = mirror.status()
+    assert (status["appliedAs"], status["definition"]["exclude"]) == ("mirrors/mirror", ["logs"])
+    assert "declared" in names(sql)
+    assert mirror.run("verify").count("equal") == 1
+    assert mirror.request("GET", "/logs")[0] == 200
 
-    older.run("--name=adopted", "--remove")
-    assert "adopted" not in names(sql)
+    changes = [["pause"], ["resume"], ["resync", "t"], ["alter", "--include=logs"], ["create", "--from", shop, "--to", copy]]
+    for flags in [*changes, ["remove"], ["remove", "--forget"]]:
+        with pytest.raises(RuntimeError, match="`millrace apply` manages .* as mirrors/mirror"):
+            mirror.run(*flags)
+    assert sql.jobs() == [status["jobId"]]
+
+    psql(copy, "DELETE FROM t")
+    apply(sql, "mirrors", mirror.create(*settings, "--resync=t"))
+    until(lambda: psql(copy, "TABLE t"), ["1|m|s"])
+
+    apply(sql, "mirrors", "[jobs]")
+    assert "Use `millrace apply` or" in mirror.run("describe")
+    assert "and its replication slot" in mirror.run("remove")
+    assert psql(shop, SLOTS) + psql(copy, "TABLE millrace_sink_tables") == []
+    assert "declared" not in names(sql)
 
 
-def test_a_mirror_that_has_moved_to_a_jobs_file_cannot_be_removed_by_name(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
+def test_a_mirror_that_has_moved_to_a_jobs_file_belongs_to_that_file(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
     shop, copy = database(postgres, "moved"), database(postgres, "moved_copy")
     psql(shop, TABLES)
-    mirror = Named(sql, "moved")
-    mirror.run("create", "--from", shop, "--to", copy)
-    savepoint = json.loads(mirror.run("stop", "--json"))["savepoint"]
+    mirror = Mirror(sql, "moved")
+    mirror.create(shop, copy)
+    savepoint = json.loads(mirror.run("pause", "--json"))["savepoint"]
 
-    entry = mirror.run("create", "--from", shop, "--to", copy, f"--bundle={tmp_path}/mirror.mrb")
-    entry = entry.replace("[jobs.mirror]", f'[jobs.mirror]\nstart-from = "{savepoint}"')
-    file = tmp_path / "jobs.toml"
-    for jobs in [entry, "[jobs]"]:
-        file.write_text(f'owner = "moved"\n{jobs}')
-        run(BINARY, "apply", "-m", sql.address, "-f", file)
+    entry = mirror.create(shop, copy, f"--bundle={tmp_path}/mirror.mrb")
+    for jobs in [entry.replace("[jobs.mirror]", f'[jobs.mirror]\nstart-from = "{savepoint}"'), "[jobs]"]:
+        apply(sql, "moved", jobs)
         with pytest.raises(RuntimeError, match="`millrace apply` manages"):
-            mirror.run("remove")
+            mirror.run("resume")
+        assert names(sql).count("moved") == 1
 
-    assert "millrace_mirror_moved" in Mirror(sql, shop, copy).run("--name=moved", "--remove")
-
-
-def test_an_older_script_does_not_undo_an_exclusion_that_was_added_by_name(sql: Sql, postgres: Postgres) -> None:
-    shop = database(postgres, "scripted")
-    psql(shop, TABLES)
-    older = Mirror(sql, shop, database(postgres, "scripted_copy"))
-    mirror = Named(sql, json.loads(older.run("-d", "--json"))["name"])
-    mirror.run("stop")
-    mirror.run("alter", "--exclude=logs")
-
-    with pytest.raises(RuntimeError, match='(?s)last ran with --exclude "logs".*--add-tables'):
-        older.run("-d")
-    assert mirror.status()["definition"]["exclude"] == ["logs"]
     mirror.run("remove")
+    assert psql(shop, SLOTS) == []
+    assert "moved" not in names(sql)
 
 
 def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: Sql, postgres: Postgres) -> None:
@@ -282,7 +245,7 @@ def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: S
     psql(shop, f"{TABLES}; CREATE PUBLICATION app FOR TABLE t, logs")
     psql(shop, "SELECT pg_create_logical_replication_slot('subscriber', 'pgoutput')")
     postgres.run("ALTER DATABASE leftovers_copy SET quote_all_identifiers = on")
-    mirror = Named(sql, "leftovers")
+    mirror = Mirror(sql, "leftovers")
     create = ["create", "--from", shop, "--to", copy, "--table=t"]
 
     with pytest.raises(RuntimeError, match="another consumer may read it"):
@@ -291,7 +254,7 @@ def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: S
 
     mirror.run(*create)
     assert "equal" in mirror.run("verify")
-    mirror.run("stop")
+    mirror.run("pause")
     with pytest.raises(RuntimeError, match="is not stored"):
         mirror.run("alter", "--sink=take-over=true")
     with pytest.raises(RuntimeError, match="cannot continue from the new --from"):
@@ -306,6 +269,6 @@ def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: S
     psql(shop, warning.split("`")[1])
     assert psql(shop, "SELECT pubname FROM pg_publication") == ["app"]
 
-    mirror.run("stop")
+    mirror.run("pause")
     psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_leftovers')")
     assert "had no replication slot" in mirror.warnings("remove")

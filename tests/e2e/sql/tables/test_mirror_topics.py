@@ -1,15 +1,14 @@
 """`millrace mirror` into Kafka, read with librdkafka."""
 
 import json
-import subprocess
 from dataclasses import dataclass
 from typing import Any
 
 import clients
-from clients import BINARY, Kafka, Postgres, Sql
+from clients import Kafka, Postgres, Sql
 from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
-from services import WAIT_S_MAX, run, until
-from test_mirror import database, psql
+from services import WAIT_S_MAX, until
+from test_mirror import Mirror, database, psql
 
 # Both `name`, which is part of the key, and `body` are stored out of line (TOAST).
 TABLE = """
@@ -27,22 +26,16 @@ CASES = [
 
 
 @dataclass
-class Mirror:
-    """Mirrors a database into the topics that begin with its name."""
+class KafkaMirror(Mirror):
+    """Mirrors the database with its name into the topics that begin with that name."""
 
-    sql: Sql
-    source: str
     kafka: Kafka
-    options: tuple[str, ...] = ()
 
-    def arguments(self) -> list[str]:
-        return ["mirror", "-m", self.sql.address, "--from", self.source, "--to", f"kafka://{self.kafka.address}", *self.options]
-
-    def run(self, *flags: str) -> str:
-        return run(BINARY, *self.arguments(), *flags)
+    def start(self, source: str, *flags: str) -> None:
+        self.create(source, f"kafka://{self.kafka.address}", *flags)
 
     def tables(self) -> dict[str, Any]:
-        return {table["name"].removeprefix("public."): table for table in json.loads(self.run("--status", "--json"))["tables"]}
+        return {table["name"].removeprefix("public."): table for table in self.status()["tables"]}
 
     def paused(self) -> set[str]:
         return {name for name, table in self.tables().items() if table["state"] == "paused"}
@@ -55,7 +48,7 @@ class Mirror:
         return list(json.loads(self.sql.rest(f"jobs/{job}/exceptions"))["exceptionHistory"]["entries"])
 
     def topic(self, table: str) -> str:
-        return f"{self.source.rsplit('/', 1)[1]}.public.{table}"
+        return f"{self.name}.public.{table}"
 
     def create_topics(self, tables: list[str], settings: dict[str, str]) -> None:
         admin = AdminClient({"bootstrap.servers": self.kafka.address})
@@ -90,10 +83,10 @@ def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: 
     shop = database(postgres, "troubled")
     create_tables(shop, ["healthy", "large", "toasted", "warned", "reused", "Order Details", "Order_Details"])
     psql(shop, "CREATE TABLE keyless (id int); ALTER TABLE keyless REPLICA IDENTITY FULL")
-    mirror = Mirror(sql, shop, kafka, ("-Dparallelism.default=2",))
+    mirror = KafkaMirror(sql, "troubled", kafka)
     mirror.create_topics(["healthy", "toasted", "keyless"], {"cleanup.policy": "compact"})
     kafka.send(mirror.topic("reused"), {"key": '{"id":9}', "value": '{"op":"r","after":{"id":9}}'})
-    mirror.run("-d")
+    mirror.start(shop, "-Dparallelism.default=2")
     until(lambda: "must not be compacted" in mirror.detail("keyless"))
 
     changes = """
@@ -110,10 +103,10 @@ def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: 
     assert mirror.failures() == []
 
     # Neither a restart, even without the option, nor a TRUNCATE resumes a table or removes a warning.
-    mirror.run("--stop")
+    mirror.run("pause")
     psql(shop, "TRUNCATE large; INSERT INTO large VALUES (2); INSERT INTO healthy VALUES (3)")
-    mirror.options = ("--sink=pause-tables=false",)
-    mirror.run("-d")
+    mirror.run("alter", "--sink=pause-tables=false", "--unset=parallelism.default")
+    mirror.run("resume")
     until(lambda: mirror.ids("healthy"), [1, 2, 3])
     until(mirror.paused, {"large", "toasted", "keyless"})
     assert mirror.ids("large") == []
@@ -122,10 +115,10 @@ def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: 
     until(lambda: [table for table, words in advice.items() if words not in mirror.detail(table)], [])
 
     psql(shop, "ALTER TABLE toasted REPLICA IDENTITY FULL; ALTER TABLE keyless ADD PRIMARY KEY (id)")
-    mirror.run(*(f"--resync={table}" for table in advice))
+    mirror.run("resync", *advice)
     until(lambda: [mirror.ids(table) for table in ["large", "keyless", "reused", "healthy"]], [[2], [1], [], [1, 2, 3]])
     until(lambda: [name for name, table in mirror.tables().items() if table.get("detail")], ["Order Details"])
-    mirror.run("--remove")
+    mirror.run("remove")
 
 
 def test_a_recreated_topic_pauses_its_table_until_it_is_resynced(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
@@ -133,39 +126,39 @@ def test_a_recreated_topic_pauses_its_table_until_it_is_resynced(sql: Sql, postg
     tables = ["healthy", "idle", "stopped"]
     create_tables(shop, tables)
     psql(shop, "".join(f"INSERT INTO {table} VALUES (1);" for table in tables))
-    mirror = Mirror(sql, shop, kafka)
+    mirror = KafkaMirror(sql, "recreated", kafka)
     mirror.create_topics(tables, {})
-    mirror.run("-d")
+    mirror.start(shop)
     until(lambda: [mirror.ids(table) for table in tables], [[1]] * len(tables))
 
     mirror.recreate_topic("idle", clients.PARTITIONS)
     until(mirror.paused, {"idle"})
 
-    mirror.run("--stop")
+    mirror.run("pause")
     mirror.recreate_topic("stopped", clients.PARTITIONS)
     psql(shop, "".join(f"INSERT INTO {table} VALUES (2);" for table in tables))
-    mirror.run("-d")
+    mirror.run("resume")
     until(lambda: mirror.ids("healthy"), [1, 2])
     until(mirror.paused, {"idle", "stopped"})
     assert mirror.ids("stopped") == [] and "created again" in mirror.detail("stopped")
 
-    mirror.run("--resync=idle", "--resync=stopped")
+    mirror.run("resync", "idle", "stopped")
     until(lambda: [mirror.ids(table) for table in tables], [[1, 2]] * len(tables))
     until(mirror.paused, set())
-    mirror.run("--remove")
+    mirror.run("remove")
 
 
 def test_a_key_change_sends_a_tombstone_also_with_toasted_values(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
     shop = database(postgres, "rekeyed")
     psql(shop, "".join(TABLE.format(name=name, layout=layout, setup=setup) for name, layout, setup in CASES))
     names = [name for name, _, _ in CASES]
-    mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, "--to", f"kafka://{kafka.address}"]
+    mirror = KafkaMirror(sql, "rekeyed", kafka)
 
     def ids_after_compaction(name: str) -> list[int]:
         latest = {(record.partition(), record.key()): record.value() for record in kafka.read(f"rekeyed.public.{name}")}
         return sorted(json.loads(key)["id"] for (_, key), value in latest.items() if value is not None)
 
-    run(*mirror, "-d")
+    mirror.start(shop)
     until(lambda: [ids_after_compaction(name) for name in names], [[1, 2, 3]] * len(names))
 
     # The third row keeps its key, and must get no tombstone.
@@ -173,7 +166,7 @@ def test_a_key_change_sends_a_tombstone_also_with_toasted_values(sql: Sql, postg
         psql(shop, f"UPDATE {name} SET id = CASE id WHEN 3 THEN id ELSE id + 10 END")
     until(lambda: [ids_after_compaction(name) for name in names], [[3, 11, 12]] * len(names))
     assert any(b"__debezium_unavailable_value" in (record.value() or b"") for record in kafka.read("rekeyed.public.plain"))
-    run(*mirror, "--remove")
+    mirror.run("remove")
 
 
 def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
@@ -181,18 +174,18 @@ def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: P
     create_tables(shop, ["t"])
     psql(shop, "ALTER TABLE t ADD doubled int GENERATED ALWAYS AS (id * 2) STORED")
     psql(shop, "INSERT INTO t SELECT generate_series(0, 39)")
-    mirror = Mirror(sql, shop, kafka)
+    mirror = KafkaMirror(sql, "growing_topic", kafka)
     topic = mirror.topic("t")
     mirror.create_topics(["t"], {})
-    mirror.run("-d")
+    mirror.start(shop)
     until(lambda: mirror.ids("t"), list(range(40)))
-    mirror.run("--stop")
+    mirror.run("pause")
 
     admin = AdminClient({"bootstrap.servers": kafka.address})
     admin.create_partitions([NewPartitions(topic, clients.PARTITIONS + 2)])[topic].result(WAIT_S_MAX)
     until(lambda: len(admin.list_topics(timeout=WAIT_S_MAX).topics[topic].partitions), clients.PARTITIONS + 2)
     psql(shop, "DELETE FROM t")
-    mirror.run("-d")
+    mirror.run("resume")
 
     def compacted_values() -> list[bytes | None]:
         return list({(record.partition(), record.key()): record.value() for record in kafka.read(topic)}.values())
@@ -204,7 +197,6 @@ def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: P
     is_copied = "doubled" in json.loads(kafka.read(topic)[0].value())["after"]
     assert ("not copied: doubled" in mirror.detail("t")) != is_copied
 
-    mirror.run("--stop")
-    overwritten = subprocess.run([BINARY, *mirror.arguments(), "--overwrite", "-d"], capture_output=True, text=True, check=True)
-    assert "recreate its topics" in overwritten.stderr
-    mirror.run("--remove")
+    mirror.run("pause")
+    assert "recreate its topics" in mirror.warnings("alter", "--overwrite")
+    mirror.run("remove")

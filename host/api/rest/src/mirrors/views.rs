@@ -17,13 +17,15 @@ pub(super) struct Viewer<'a> {
 }
 
 impl Viewer<'_> {
-    pub(super) async fn describe(&self, Mirror { name, declaration, definition, .. }: Mirror) -> MirrorInfo {
+    pub(super) async fn describe(&self, mirror: Mirror) -> MirrorInfo {
+        let Mirror { name, declaration, definition, applied_as, .. } = mirror;
         let named = deployment(self.tenant.named_jobs(), &name, &declaration, &[], &Default::default());
         let mut info = MirrorInfo {
             name: named.name,
             status: if named.status == DeploymentStatus::Paused { DeploymentStatus::Stopped } else { named.status },
             // It has the addresses of servers, and the names of their users.
             definition: (self.role >= Role::Developer).then_some(definition),
+            applied_as: applied_as.map(|job| job.to_string()),
             job_id: named.job_id,
             job_status: named.job_status,
             savepoint: named.savepoint,

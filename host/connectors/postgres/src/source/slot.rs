@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use millrace_connector_api::RemovedObjects;
 use tokio::time::{Instant, sleep};
 
 use super::lsn::Lsn;
@@ -192,8 +191,8 @@ pub async fn advance(connection: &mut Connection, slot: &str, lsn: Lsn) -> Resul
     connection.query(advance, &[slot, &lsn.to_string()]).await.map(drop)
 }
 
-/// Drops a slot of this database, and the publication with its name.
-pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bool) -> Result<RemovedObjects> {
+/// Drops a slot of this database, and the publication with its name. Returns whether the slot existed.
+pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bool) -> Result<bool> {
     let drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
                 WHERE slot_name = $1 AND database = current_database()";
     let deadline = Instant::now() + RELEASE_TIMEOUT / 10;
@@ -203,11 +202,9 @@ pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bo
             dropped => break dropped?,
         }
     };
-    let mut removed = Vec::from_iter(dropped.first().map(|_| format!("the replication slot \"{slot}\"")));
     if has_publication && !connection.query("SELECT FROM pg_publication WHERE pubname = $1", &[slot]).await?.is_empty()
     {
         connection.execute(&format!("DROP PUBLICATION {}", identifier(slot))).await?;
-        removed.push(format!("the publication \"{slot}\""));
     }
-    Ok(RemovedObjects { descriptions: removed, had_position: !dropped.is_empty() })
+    Ok(!dropped.is_empty())
 }

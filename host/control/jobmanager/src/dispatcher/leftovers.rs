@@ -59,7 +59,6 @@ impl TenantDispatcher {
         // In an older state, the job of a new note may still run. Its checkpoints would not be found, and the note deleted.
         let state = self.services.records.state();
         let found = savepoint_list::find(options, &state, &self.tenant).await?;
-        self.services.records.mirrors.note_listing(&state, &self.tenant, |job| found.may_have_state_of(job));
         let next = if state.is_suspended(&self.tenant) { None } else { next_expiry(&found, clock::now()) };
 
         for note in &notes {

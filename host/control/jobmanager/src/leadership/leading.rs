@@ -34,7 +34,7 @@ use crate::job_master::launcher::Launcher;
 use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
-use crate::leadership::{ledger, token_rule};
+use crate::leadership::{ledger, migrations, token_rule};
 use crate::monitoring::failures;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::job_logs::JobLogs;
@@ -207,6 +207,7 @@ async fn services(
         tokio::spawn(supervisor.run(metadata.clone()));
     }
     let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger, writes);
+    let tenants_with_mirrors = migrations::postpone_expiry(&records);
     token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {
@@ -284,6 +285,7 @@ async fn services(
 
     let services = Arc::new(Services::new(jobs, streams, files, readers));
     housekeeping::start(&services);
+    migrations::adopt_mirrors(&services, tenants_with_mirrors).await;
     Ok(services)
 }
 

@@ -47,7 +47,6 @@ impl TenantMirrors {
     ) -> Result<Option<AcceptedChange>, DispatcherError> {
         let snapshots = Snapshots { overwrite, resync: Vec::new() };
         let plan = checked_plan(&name.name, definition, &snapshots)?;
-        Box::pin(self.check_mirror_is_not_applied(name)).await?;
 
         let (own, others): (Vec<_>, Vec<_>) =
             self.mirrors().await?.into_iter().partition(|mirror| mirror.name == *name);
@@ -55,6 +54,7 @@ impl TenantMirrors {
 
         let earlier = own.first();
         if let Some(earlier) = earlier {
+            earlier.check_not_applied()?;
             check_not_stopping(earlier)?;
             let is_same = earlier.definition == stored::persistent(definition);
             let is_starting = earlier.declaration.current.is_none();

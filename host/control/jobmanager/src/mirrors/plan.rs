@@ -143,15 +143,6 @@ impl MirrorPlan {
         self.source["url"].as_str().unwrap_or_default()
     }
 
-    /// Returns whether the sink commits at an interval of its own, rather than with each checkpoint.
-    pub fn delays_commits(&self) -> bool {
-        self.connector == "iceberg"
-    }
-
-    pub fn has_sink_states(&self) -> bool {
-        self.sink["pause-tables"] == true
-    }
-
     pub fn source(&self) -> NativeConnector {
         NativeConnector { connector: "postgres".to_owned(), options: self.source.to_string() }
     }
@@ -181,7 +172,7 @@ impl MirrorPlan {
         });
 
         // Kafka's table states need a single subtask. Further ones would be idle, since one reads the whole database.
-        if self.connector == "kafka" && self.has_sink_states() {
+        if self.connector == "kafka" && self.sink["pause-tables"] == true {
             for node in [SOURCE_NODE, SINK_NODE] {
                 manifest["graph"]["nodes"][node]["parallelism"] = json!(1);
                 manifest["graph"]["nodes"][node]["max-parallelism"] = json!(1);

@@ -35,31 +35,41 @@ impl TenantMirrors {
             .await
     }
 
-    /// Deletes a stopped mirror and its state, without contacting its source or its target.
-    pub async fn forget_mirror(&self, name: &DeclaredName) -> Result<Mirror, DispatcherError> {
-        let mirror = self.mirror(name).await?;
-        if mirror.is_active() {
-            return Err(DispatcherError::Conflict(format!("the mirror {} has not stopped: stop it first", name.name)));
+    /// Removes a stopped mirror at once, which may be one of `millrace apply`. With `forget`, it contacts neither the
+    /// source nor the target. Returns warnings.
+    pub async fn remove_stopped_mirror(&self, mirror: &Mirror, forget: bool) -> Result<Vec<String>, DispatcherError> {
+        check_stopped(mirror, &mirror.declaration)?;
+        let mut warnings = Vec::new();
+        if !forget {
+            Box::pin(self.check_no_second_job(mirror)).await?;
+            warnings = Box::pin(self.release_mirror(mirror)).await?;
         }
 
-        self.delete_mirror_state(&mirror).await?;
-        self.named_jobs().remove_declaration(name).await?;
-        Ok(mirror)
+        // The declarations that this one has superseded would take its place.
+        let mut others = self.applied_mirrors().await?;
+        others.extend(self.stored_mirror(&mirror.name).await?);
+        others.retain(|other| other.name == mirror.name && other.applied_as != mirror.applied_as);
+
+        let plan = mirror.plan()?;
+        for removed in others.iter().chain([mirror]) {
+            if removed.plan()?.shares_slot_with(&plan) {
+                let name = removed.applied_as.as_ref().unwrap_or(&removed.name);
+                check_stopped(removed, &self.named_jobs().read_declaration(name).await?.1)?;
+                self.delete_mirror_state(removed).await?;
+                self.named_jobs().remove_declaration(name).await?;
+            }
+        }
+        Ok(warnings)
     }
 
-    /// Releases everything but the declaration of a mirror whose job has ended. Returns warnings.
-    pub(super) async fn release_mirror(
-        &self,
-        name: &DeclaredName,
-        declaration: &Declaration,
-    ) -> Result<Vec<String>, DispatcherError> {
-        let Some(mirror) = Mirror::of(name.clone(), declaration.clone())? else { return Ok(Vec::new()) };
+    /// Releases what a mirror whose job has ended keeps in its source and its target. Returns warnings.
+    pub(super) async fn release_mirror(&self, mirror: &Mirror) -> Result<Vec<String>, DispatcherError> {
         let plan = mirror.plan()?;
         let policy = self.dispatcher().access_policy();
-        let name = &name.name;
+        let name = &mirror.name.name;
 
         // Releasing the WAL comes first, because it must not depend on the target.
-        let saved = self.saved_position(&mirror).await?;
+        let saved = self.saved_position(mirror).await?;
         let drop_slot = Self::drop_own_slot(&plan, saved, &policy);
         let warning = within_limit(drop_slot, &policy).await.map_err(|why| {
             DispatcherError::Conflict(format!(
@@ -83,8 +93,6 @@ impl TenantMirrors {
                  {name} --forget`."
             )));
         }
-
-        self.delete_mirror_state(&mirror).await?;
         Ok(Vec::from_iter(warning))
     }
 
@@ -108,7 +116,7 @@ impl TenantMirrors {
             )));
         }
 
-        if source.server_objects().remove(policy).await?.had_position {
+        if source.server_objects().remove(policy).await? {
             return Ok(None);
         }
         Ok(Some(format!(
@@ -135,9 +143,12 @@ impl TenantMirrors {
     }
 
     /// Deletes a mirror's savepoints, checkpoints and bundles.
-    async fn delete_mirror_state(&self, mirror: &Mirror) -> Result<(), DispatcherError> {
+    pub(super) async fn delete_mirror_state(&self, mirror: &Mirror) -> Result<(), DispatcherError> {
         let Declaration { current, history, .. } = &mirror.declaration;
-        let mut jobs: BTreeSet<JobId> = Box::pin(self.jobs_of_mirror(&mirror.name.name)).await?;
+        let mut jobs: BTreeSet<JobId> = BTreeSet::new();
+        if mirror.applied_as.is_none() {
+            jobs = Box::pin(self.jobs_of_mirror(&mirror.name)).await?;
+        }
         jobs.extend(history.entries.iter().flat_map(|entry| &entry.jobs));
         jobs.extend(current.iter().map(|run| run.job));
 
@@ -153,6 +164,20 @@ impl TenantMirrors {
         }
         Ok(())
     }
+}
+
+fn check_stopped(mirror: &Mirror, declaration: &Declaration) -> Result<(), DispatcherError> {
+    if declaration.running().is_none() && declaration.change.is_none() {
+        return Ok(());
+    }
+
+    let remedy = match &mirror.applied_as {
+        Some(job) => {
+            format!("`millrace apply` manages it as {job}, so first delete that entry and apply the jobs file")
+        }
+        None => "stop it first".to_owned(),
+    };
+    Err(DispatcherError::Conflict(format!("the mirror {} has not stopped: {remedy}", mirror.name.name)))
 }
 
 fn unless_gone(outcome: Result<(), DispatcherError>) -> Result<(), DispatcherError> {

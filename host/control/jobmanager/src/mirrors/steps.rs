@@ -38,7 +38,11 @@ impl MirrorSteps for Steps {
         name: &DeclaredName,
         declaration: &Declaration,
     ) -> Result<Vec<String>, DispatcherError> {
-        TenantMirrors::new(jobs.clone()).release_mirror(name, declaration).await
+        let Some(mirror) = Mirror::of(name.clone(), declaration.clone())? else { return Ok(Vec::new()) };
+        let mirrors = TenantMirrors::new(jobs.clone());
+        let warnings = mirrors.release_mirror(&mirror).await?;
+        mirrors.delete_mirror_state(&mirror).await?;
+        Ok(warnings)
     }
 
     async fn resume(

@@ -17,6 +17,8 @@ pub struct Mirror {
     pub declaration: Declaration,
     /// That of the current version. During a new mirror's first start, that of the version which is starting.
     pub definition: MirrorDefinition,
+    /// Set if the declaration is that of a job of `millrace apply`.
+    pub applied_as: Option<DeclaredName>,
     /// What a job has failed to begin, so that the next one has to.
     pub(super) owed: Snapshots,
 }
@@ -43,7 +45,7 @@ impl Mirror {
         let ended = declaration.current.as_ref().filter(|run| run.end.is_some());
         let has_no_checkpoint = ended.is_some_and(|run| run.saved_state() == run.from.as_ref());
         let owed = if has_no_checkpoint { stored.snapshots } else { Snapshots::default() };
-        Ok(Some(Self { name, declaration, definition: stored.settings, owed }))
+        Ok(Some(Self { name, declaration, definition: stored.settings, applied_as: None, owed }))
     }
 
     pub(super) fn plan(&self) -> Result<MirrorPlan, DispatcherError> {
@@ -53,6 +55,25 @@ impl Mirror {
     /// Returns whether it has a job that runs, or is about to.
     pub(super) fn is_active(&self) -> bool {
         self.declaration.running().is_some() || self.declaration.change.is_some()
+    }
+
+    /// Returns whether this mirror of `millrace apply` stands for its name, rather than another declaration. A mirror
+    /// leaves one behind when it moves to a jobs file, or gets another name there.
+    pub(super) fn supersedes(&self, other: Option<&Self>) -> Result<bool, DispatcherError> {
+        let Some(other) = other else { return Ok(true) };
+        let recency =
+            |mirror: &Self| (mirror.is_active(), mirror.declaration.current.as_ref().and_then(|run| run.ended_at));
+        let may_yield = other.applied_as.is_some() || other.plan()?.shares_slot_with(&self.plan()?);
+        Ok(may_yield && recency(self) > recency(other))
+    }
+
+    pub(super) fn check_not_applied(&self) -> Result<(), DispatcherError> {
+        let Some(job) = &self.applied_as else { return Ok(()) };
+        Err(DispatcherError::Conflict(format!(
+            "`millrace apply` manages the mirror {} as {job}: change or stop it through its jobs file. To copy a table \
+             again, write the bundle with `millrace mirror create --bundle FILE --resync TABLE`",
+            self.name.name
+        )))
     }
 
     pub(super) fn generation(&self) -> u32 {

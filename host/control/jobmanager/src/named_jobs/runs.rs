@@ -154,7 +154,7 @@ impl TenantNamedJobs {
     ) -> Result<RunRequest, DispatcherError> {
         let mut options = version.options.clone();
         if name.kind() != Kind::Upgrade {
-            // Clients of releases 0.4 and 0.5 find a mirror by the name of its graph.
+            // A mirror's job has the name of its graph, which also names the database.
             let job_name = if name.kind() == Kind::Mirror { None } else { Some(name.name.as_str()) };
             options = declared_options(options, job_name, name.to_string())?;
         }

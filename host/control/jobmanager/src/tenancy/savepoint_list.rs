@@ -90,12 +90,6 @@ pub(crate) async fn find(
 }
 
 impl Found {
-    /// Returns whether a job may have written one of these. A savepoint's name has only the start of the job's id.
-    pub(crate) fn may_have_state_of(&self, job: JobId) -> bool {
-        let prefix = format!("savepoint-{:.6}-", job.to_string());
-        self.savepoints.iter().any(|stored| stored.job == Some(job) || stored.id.starts_with(&prefix))
-    }
-
     /// Returns the size of the kept checkpoints of one job, if a path or id names one of them.
     pub(crate) fn bytes_kept_with(&self, start: &str) -> u64 {
         let start = start.trim_end_matches(METADATA_FILE).trim_end_matches('/');

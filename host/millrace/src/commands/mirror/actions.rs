@@ -11,7 +11,7 @@ use super::changes::outcome;
 use super::secrets::with_local_advice;
 use super::showing::resync_advice;
 use super::status::{table_line, warn_about_source};
-use super::watching::{Start, Watcher};
+use super::watching::failure_at_start;
 use super::{definition, exports, slot, target, verify};
 use crate::cli::{AlterMirror, CreateMirror, NamedMirror};
 use crate::commands::{client, print_done};
@@ -24,7 +24,7 @@ const RENAME_ADVICE: &str = "If an excluded table or column was renamed, exclude
 pub(super) async fn create(options: &CreateMirror) -> Result<()> {
     let CreateMirror { mirror, from, to, .. } = options;
     let definition = definition::from_flags(from, to, &options.selection, &options.options)?;
-    let snapshots = Snapshots { overwrite: options.overwrite, resync: Vec::new() };
+    let snapshots = Snapshots { overwrite: options.overwrite, resync: options.resync.clone() };
     let plan = definition::checked_plan(&mirror_name(&mirror.name)?, &definition, &snapshots)?;
     if options.print_sql {
         return exports::print_sql(&plan, mirror.cluster.json).await;
@@ -151,7 +151,7 @@ async fn await_start(client: &Client, mirror: &NamedMirror, accepted: MirrorInfo
     ensure!(started.status != DeploymentStatus::Removed, "the mirror {name} was removed meanwhile");
     let job = started.job_id.context("the cluster has not named the mirror's job")?;
 
-    if has_new_job && let Start::Failed(failure) = Watcher::new(client, &job, progress).await_start().await? {
+    if has_new_job && let Some(failure) = failure_at_start(client, &job, progress).await? {
         bail!(
             "{failure}\nThe mirror keeps restarting, and its replication slot retains WAL. Fix the cause, or pass flags \
              such as --overwrite to `millrace mirror alter {name}`. To start over, run `millrace mirror remove {name}`."
@@ -229,7 +229,7 @@ pub(super) async fn remove(mirror: &NamedMirror, forget: bool) -> Result<()> {
     let stored = client.mirror(&mirror.name).await?;
     let name = &stored.name;
 
-    if forget {
+    if forget && stored.applied_as.is_none() {
         // A user who may only stop the mirror must not do so by a removal that is then refused.
         ensure!(stored.definition.is_some(), "removing a mirror requires the developer role");
         commit_and_stop(&client, name, &progress).await?;

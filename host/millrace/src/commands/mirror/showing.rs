@@ -63,6 +63,9 @@ pub(super) async fn status(options: &NamedMirror) -> Result<()> {
     let name = &mirror.name;
     let job = mirror.job_id.as_ref().map(|job| format!(" (job {job})")).unwrap_or_default();
     println_stdout(&format!("The mirror {name}{job} is {}.", api_name(&mirror.status)));
+    if let Some(job) = &mirror.applied_as {
+        println_stdout(&format!("`millrace apply` manages it as {job}."));
+    }
     if let Some(definition) = &mirror.definition {
         print_definition(definition);
     }
@@ -157,5 +160,6 @@ async fn print_source(mirror: &MirrorInfo) {
         }
         None => "Its replication slot may retain WAL.".to_owned(),
     };
-    println_stdout(&format!("{retained} Use `millrace mirror {restart}` or `millrace mirror remove {name}`."));
+    let restart = if mirror.applied_as.is_some() { "apply".to_owned() } else { format!("mirror {restart}") };
+    println_stdout(&format!("{retained} Use `millrace {restart}` or `millrace mirror remove {name}`."));
 }

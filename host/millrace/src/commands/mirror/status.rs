@@ -4,20 +4,16 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use millrace_client::Client;
-use millrace_client::api::{DataWarning, MirroredState, MirroredTable};
+use millrace_client::api::{MirroredState, MirroredTable};
 use millrace_connector_postgres::Survey;
 use millrace_types::format_bytes;
 
 use crate::progress::{Progress, grouped, plural, span};
 
-pub(super) const RESYNC_ADVICE: &str =
-    "To resume a paused table, fix the cause and rerun this command with --resync TABLE.";
-
 pub(super) struct Status {
     /// Empty while the job is not running, and for a job that release 0.4 started.
-    pub tables: Vec<MirroredTable>,
-    pub warnings: Vec<DataWarning>,
-    pub gauges: BTreeMap<String, u64>,
+    tables: Vec<MirroredTable>,
+    gauges: BTreeMap<String, u64>,
 }
 
 impl Status {
@@ -25,23 +21,23 @@ impl Status {
         let reported = client.accumulators(job).await?;
         let gauges = reported.user_task_accumulators.into_iter();
         let gauges = gauges.filter_map(|gauge| Some((gauge.name, gauge.value.parse().ok()?))).collect();
-        Ok(Self { tables: reported.mirrored_tables, warnings: reported.data_warnings, gauges })
+        Ok(Self { tables: reported.mirrored_tables, gauges })
     }
 
     pub fn gauge(&self, name: &str) -> Option<u64> {
         self.gauges.get(name).copied()
     }
 
-    pub fn tables_in(&self, state: MirroredState) -> impl Iterator<Item = &MirroredTable> {
+    fn tables_in(&self, state: MirroredState) -> impl Iterator<Item = &MirroredTable> {
         self.tables.iter().filter(move |table| table.state == state)
     }
 
     /// Returns the number of tables whose snapshots readers cannot see yet, if the source has reported.
-    pub fn tables_to_copy(&self) -> Option<u64> {
+    fn tables_to_copy(&self) -> Option<u64> {
         Some(self.gauge("tablesToCopy")?.max(self.tables_in(MirroredState::Snapshotting).count() as u64))
     }
 
-    pub fn tables_paused(&self) -> u64 {
+    fn tables_paused(&self) -> u64 {
         self.gauge("tablesLeftOut").unwrap_or(0).max(self.tables_in(MirroredState::Paused).count() as u64)
     }
 

@@ -1,15 +1,19 @@
-//! Derives a mirror's definition from the connector options of its job.
+//! Derives a mirror's name and definition from its graph, for the mirrors that have no stored definition.
 
 use std::collections::BTreeMap;
 
-use millrace_graph::{JobGraph, NativeConnector};
+use millrace_graph::{NativeConnector, StreamNode};
+use millrace_metadata_core::BundleRecord;
 use millrace_rest_api::MirrorDefinition;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::RETENTION;
-use crate::mirrors::plan::{CHECKPOINT_INTERVAL, MirrorPlan, SINK_NODE, SOURCE_NODE, Snapshots};
+use crate::mirrors::plan::{
+    APPLICATION, CHECKPOINT_INTERVAL, GRAPH_NAME_PREFIX, MirrorPlan, SINK_NODE, SOURCE_NODE, Snapshots,
+};
 
 /// The prefix of the job options that say where one job has started.
 const RECOVERY_OPTIONS: &str = "execution.state-recovery.";
@@ -19,16 +23,24 @@ const LOCAL_RECOVERY: &str = "execution.state-recovery.from-local";
 const TRANSIENT_SOURCE_OPTIONS: [&str; 3] = ["resync", "resync-id", "truncate-first"];
 const TRANSIENT_SINK_OPTIONS: [&str; 2] = ["source", "take-over"];
 
-/// Returns `None` if the graph is not that of a mirror.
-pub(super) fn definition_of(
+pub(super) fn is_mirror_bundle(bundle: &BundleRecord) -> bool {
+    bundle.name == APPLICATION && bundle.components.is_empty()
+}
+
+/// Returns `NAME` for `mirror of DATABASE (NAME)`.
+pub(super) fn name_in(graph_name: &str) -> Option<DeclaredName> {
+    let (_, name) = graph_name.strip_prefix(GRAPH_NAME_PREFIX)?.strip_suffix(')')?.rsplit_once(" (")?;
+    DeclaredName::of_mirror(name).ok()
+}
+
+/// Returns `None` if the nodes are not those of a mirror.
+pub(super) fn definition_of<'a>(
     name: &str,
-    graph: &JobGraph,
+    nodes: impl Iterator<Item = &'a StreamNode>,
     settings: &BTreeMap<String, String>,
 ) -> Option<MirrorDefinition> {
-    let connector = |uid: &str| {
-        let mut nodes = graph.vertices.iter().flat_map(|vertex| &vertex.nodes);
-        nodes.find(|(_, node)| node.uid == uid)?.1.kind.native_connector()
-    };
+    let nodes: Vec<&StreamNode> = nodes.collect();
+    let connector = |uid: &str| nodes.iter().find(|node| node.uid == uid)?.kind.native_connector();
     from_connectors(name, connector(SOURCE_NODE)?, connector(SINK_NODE)?, settings)
 }
 
