@@ -1,7 +1,6 @@
 //! Summarises all tenants for the operator.
 //!
-//! A dashboard polls this, and reading a named job costs requests to the storage. So the jobs in the leader's memory say
-//! which names may be unhealthy, and only a few of those are read.
+//! A dashboard polls this. So the jobs say which names may be unhealthy, and only a few of those are described.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,7 +21,7 @@ use crate::state::RestState;
 use crate::tenant::ADMIN;
 use crate::usage::amounts;
 
-/// Maximum number of named jobs that one request reads from the storage.
+/// Maximum number of named jobs that one request describes.
 const READS_MAX: usize = 25;
 
 /// Number of named jobs that are read at once.

@@ -66,7 +66,7 @@ async fn versions(
     Caller(user): Caller,
     Named(name): Named,
 ) -> Answer<DeploymentVersions> {
-    let history = tenant.deployment(&name).await?.history;
+    let history = tenant.deployment_with_history(&name).await?.history;
     let versions = history.entries.iter().rev().map(|entry| views::version(&tenant, &history, entry, user.role));
     Ok(Json(DeploymentVersions { versions: versions.collect() }))
 }
@@ -79,7 +79,7 @@ async fn version(
     Path((_, number)): Path<(String, String)>,
 ) -> Answer<DeploymentVersion> {
     let number: u32 = path_parameter("version", &number)?;
-    let declaration = tenant.deployment(&name).await?;
+    let declaration = tenant.deployment_with_history(&name).await?;
     let history = &declaration.history;
     let entry = entry_of(history, &name.name, number)?;
 
@@ -107,7 +107,7 @@ async fn code(
     Path((_, number)): Path<(String, String)>,
 ) -> Answer<VersionCode> {
     let number: u32 = path_parameter("version", &number)?;
-    let history = tenant.deployment(&name).await?.history;
+    let history = tenant.deployment_with_history(&name).await?.history;
     let upload = &entry_of(&history, &name.name, number)?.version.bundle;
 
     let dispatcher = tenant.dispatcher();

@@ -24,12 +24,12 @@ impl ProtocolVersion {
     /// From this version on, the metadata has tenants' daily usage, compiler CPU time, failures and request quotas, and a
     /// tenant can be added with its quotas.
     pub const HOSTING: Self = Self(17);
-    /// From this version on, declarations have a history, and also stand for deployments and upgrades at a barrier.
-    pub const DEPLOYMENTS: Self = Self(17);
     /// A cluster may have more than 1,000 tenants, and the ended jobs of one tenant can expire separately.
     pub const MANY_TENANTS: Self = Self(17);
     /// From this version on, the metadata has tenants' storage writes.
     pub const STORAGE_WRITES: Self = Self(18);
+    /// From this version on, the metadata has the declarations of named jobs.
+    pub const NAMED_JOBS: Self = Self(19);
 }
 
 impl fmt::Display for ProtocolVersion {
@@ -47,7 +47,7 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// The versions of this release. The oldest one is the newest of the previous release.
-    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(18), max: ProtocolVersion(18) };
+    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(18), max: ProtocolVersion(19) };
 
     /// Returns the range of the next release that adds a version.
     #[must_use]

@@ -199,6 +199,19 @@ impl Run {
 }
 
 impl Declaration {
+    /// Returns whether this stands for a name that nobody has declared, or that was removed.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns a copy whose history has only the current and the newest version. That is enough to show the job's status.
+    #[must_use]
+    pub fn summary(&self) -> Self {
+        let mut summary = self.clone();
+        summary.history.drop_earlier_versions();
+        summary
+    }
+
     /// Returns the current run, unless it has ended.
     pub fn running(&self) -> Option<&Run> {
         self.current.as_ref().filter(|run| run.end.is_none())

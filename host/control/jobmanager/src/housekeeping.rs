@@ -39,6 +39,7 @@ pub(crate) fn start(services: &Arc<Services>) {
     tokio::spawn(services.dispatcher.clone().autoscale_jobs());
     tokio::spawn(services.named_jobs.clone().watch_declared_jobs());
     tokio::spawn(services.named_jobs.clone().resume_changes());
+    tokio::spawn(services.named_jobs.clone().import_declarations());
     tokio::spawn(services.dispatcher.clone().stop_suspended_jobs());
     tokio::spawn(services.tables.clone().maintain());
     tokio::spawn(services.statements.clone().cancel_unread_queries());

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::alert::{Alert, Webhook};
 use crate::failures::FailureRecord;
+use crate::named_jobs::NamedJobRecords;
 use crate::stream::StreamRecord;
 use crate::suspensions::Suspensions;
 use crate::usage::TenantUsage;
@@ -38,6 +39,8 @@ pub struct TenantRecord {
     /// The newest first.
     #[serde(default, with = "millrace_types::named::only")]
     pub failures: Vec<Arc<FailureRecord>>,
+    #[serde(default, with = "millrace_types::named::only")]
+    pub named_jobs: Arc<NamedJobRecords>,
 }
 
 /// A tenant's catalog of SQL. This crate does not read it.

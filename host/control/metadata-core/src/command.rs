@@ -16,6 +16,7 @@ use crate::access::{CatalogRecord, SealedSecret, TokenRecord};
 use crate::alert::{Alert, Delivery, Webhook};
 use crate::failures::FailureRecord;
 use crate::legacy::{GrantsV8, TokenV7, UsageV8};
+use crate::named_jobs::NamedJobRecord;
 use crate::record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 use crate::stream::{AppendRules, StreamPosition, StreamRecord};
 
@@ -338,6 +339,18 @@ pub enum TenantChange {
     SetAppendRules {
         stream: StreamId,
         rules: AppendRules,
+    },
+    /// Is refused unless the name has the revision `replaces`. Only from `ProtocolVersion::NAMED_JOBS` on.
+    SetNamedJob {
+        name: String,
+        replaces: u64,
+        /// `None` removes the name.
+        record: Option<Arc<NamedJobRecord>>,
+    },
+    /// Puts the records of named jobs into force, as they were after this many changes. Only from
+    /// `ProtocolVersion::NAMED_JOBS` on.
+    CompleteImport {
+        changes: u64,
     },
 }
 

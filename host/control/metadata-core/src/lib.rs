@@ -1,4 +1,4 @@
-//! The replicated state machine of the cluster's metadata: tenants, bundles, jobs and their checkpoints.
+//! The replicated state machine of the cluster's metadata: tenants, bundles, named jobs, jobs and their checkpoints.
 //!
 //! Invariants:
 //! - Pure: no IO, no clock, no random numbers. The same commands in the same order give the same state on every
@@ -25,6 +25,7 @@ mod command;
 mod failures;
 pub mod legacy;
 pub mod limits;
+mod named_jobs;
 mod record;
 mod rejection;
 mod shared_map;
@@ -40,6 +41,7 @@ pub use access::{
 pub use alert::{Alert, AlertKind, Delivery, Webhook};
 pub use command::{Applied, CatchUp, Command, Response, TenantChange, UploadId};
 pub use failures::{FailureRecord, add_failures};
+pub use named_jobs::{NamedJobRecord, NamedJobRecords};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 pub use rejection::Rejection;
 pub use state::MetadataState;

@@ -28,6 +28,9 @@ pub const SEALED_SECRET_BYTES_MAX: u64 = SECRET_BYTES_MAX as u64 + 256;
 /// Maximum size of a tenant's catalog.
 pub const CATALOG_BYTES_MAX: u64 = 1024 * 1024;
 
+/// Maximum number of a tenant's named jobs, including the upgrades of its other jobs.
+pub const NAMED_JOBS_MAX: usize = 10_000;
+
 /// Maximum number of a tenant's streams.
 pub const STREAMS_MAX: usize = 256;
 

@@ -26,6 +26,8 @@ pub enum Rejection {
     BlobBeingDeleted(BlobKey),
     #[error("the catalog was modified concurrently: try again")]
     CatalogChanged,
+    #[error("the declaration of {0} has just changed: try again")]
+    NamedJobChanged(String),
     #[error("there is already a job {0}")]
     JobExists(JobId),
     #[error("the job {job} has already ended with status {status}")]
@@ -101,7 +103,7 @@ impl Rejection {
 
     /// Returns whether the same command may succeed a moment later, without intervention.
     pub const fn is_retryable(&self) -> bool {
-        matches!(self, Self::BlobBeingDeleted(_))
+        matches!(self, Self::BlobBeingDeleted(_) | Self::NamedJobChanged(_))
     }
 }
 

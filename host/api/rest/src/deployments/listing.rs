@@ -2,7 +2,6 @@
 
 use axum::Json;
 use axum::extract::State;
-use futures::{StreamExt, TryStreamExt, stream};
 use millrace_jobmanager::{Scoped, TenantNamedJobs};
 use millrace_rest_api::{ClusterDeployments, DeploymentInfo, DeploymentList, TenantDeployment};
 use millrace_types::TenantId;
@@ -16,11 +15,8 @@ use crate::path::Query;
 use crate::state::RestState;
 use crate::tenant::Tenant;
 
-/// Number of tenants on a page. Each costs a request to the storage, and two more for each of its names.
+/// Number of tenants on a page.
 const TENANTS_PER_PAGE: usize = 100;
-
-/// Number of tenants whose declarations are read at once.
-const TENANTS_AT_ONCE: usize = 4;
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct HealthQuery {
@@ -78,12 +74,12 @@ pub(super) async fn of_cluster(
     let tenants: Vec<TenantId> = later.take(TENANTS_PER_PAGE).collect();
     let next = tenants.last().filter(|_| tenants.len() == TENANTS_PER_PAGE).map(TenantId::to_string);
 
-    let (state, filter) = (&state, &filter);
-    let reads = stream::iter(tenants).map(|tenant| async move {
-        let found = described(state, &Scoped::new(&state.services.named_jobs, &tenant), None, filter).await?;
-        let with_tenant =
-            found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment });
-        Ok::<Vec<_>, RestError>(with_tenant.collect())
-    });
-    Ok(Json(ClusterDeployments { deployments: reads.buffered(TENANTS_AT_ONCE).try_concat().await?, next }))
+    let mut deployments = Vec::new();
+    for tenant in tenants {
+        let found = described(&state, &Scoped::new(&state.services.named_jobs, &tenant), None, &filter).await?;
+        deployments.extend(found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment }));
+        // Checkpoints and heartbeats need this thread too.
+        tokio::task::yield_now().await;
+    }
+    Ok(Json(ClusterDeployments { deployments, next }))
 }

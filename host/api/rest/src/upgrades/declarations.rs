@@ -82,7 +82,7 @@ async fn list(Tenant(tenant): Tenant<TenantNamedJobs>, Path(owner): Path<String>
 /// `GET /declarations/:owner/:name`.
 async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named) -> Answer<DeclaredJob> {
     let declaration = tenant.declaration(&owner, &name).await?;
-    if declaration == Declaration::default() {
+    if declaration.is_empty() {
         return Err(RestError::not_found(format!("{owner} has declared no job {name}")));
     }
 

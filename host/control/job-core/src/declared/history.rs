@@ -45,6 +45,9 @@ pub struct History {
     /// When its first version was deployed. Anything older under this name belongs to a job that was removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began_at: Option<Timestamp>,
+    /// Whether this is part of a [summary](super::Declaration::summary), and lacks some entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +99,14 @@ pub enum Verdict {
 impl History {
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
+    }
+
+    /// Drops all entries but the current and the newest one.
+    pub(super) fn drop_earlier_versions(&mut self) {
+        let kept = [self.current, self.entries.last().map(|entry| entry.number)];
+        let count = self.entries.len();
+        self.entries.retain(|entry| kept.contains(&Some(entry.number)));
+        self.is_partial |= self.entries.len() < count;
     }
 
     pub fn entry(&self, number: u32) -> Option<&Entry> {
@@ -226,7 +237,7 @@ impl History {
     }
 
     fn is_too_large(&self) -> bool {
-        let bytes: usize = self.entries.iter().map(|entry| settings_bytes(&entry.version)).sum();
+        let bytes: usize = self.entries.iter().map(|entry| entry.version.settings_bytes()).sum();
         self.entries.len() > VERSIONS_KEPT || bytes > SETTINGS_BYTES_MAX
     }
 
@@ -257,12 +268,6 @@ impl History {
             started_at: None,
         }
     }
-}
-
-fn settings_bytes(version: &Version) -> usize {
-    let args: usize = version.args.iter().map(String::len).sum();
-    let pairs: usize = version.env.iter().chain(&version.options).map(|(key, value)| key.len() + value.len()).sum();
-    args + pairs + version.definition.as_ref().map_or(0, String::len)
 }
 
 /// Appends an item unless the list has it, and drops the oldest one if the list becomes too long.

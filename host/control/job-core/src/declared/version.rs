@@ -48,6 +48,13 @@ impl Version {
         self.bundle.digest() == to.bundle.digest() || (has_same_content && !to.rebinds)
     }
 
+    /// Returns the size of the parts that a user can make large.
+    pub fn settings_bytes(&self) -> usize {
+        let args: usize = self.args.iter().map(String::len).sum();
+        let pairs: usize = self.env.iter().chain(&self.options).map(|(key, value)| key.len() + value.len()).sum();
+        args + pairs + self.definition.as_ref().map_or(0, String::len)
+    }
+
     /// Returns in words what a running job would notice of a change to another version.
     pub(super) fn differences(&self, to: &Self) -> Vec<String> {
         let mut differences = Vec::new();

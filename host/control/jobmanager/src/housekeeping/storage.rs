@@ -106,8 +106,13 @@ async fn visit(services: &Services, tenant: TenantId) -> NextVisit {
             delays.push(retry_delay);
         }
     }
-    if let Err(error) = Scoped::new(&services.named_jobs, &tenant).forget_upgrades().await {
+    let named_jobs = Scoped::new(&services.named_jobs, &tenant);
+    if let Err(error) = named_jobs.forget_upgrades().await {
         tracing::warn!(%tenant, %error, "the upgrades of expired jobs could not be deleted");
+        delays.push(retry_delay);
+    }
+    if let Err(error) = named_jobs.delete_unused_revisions(None).await {
+        tracing::warn!(%tenant, %error, "the replaced revisions of declarations could not be deleted");
         delays.push(retry_delay);
     }
     if let Err(error) = jobs.calls.failed_records.clean_up(&tenant).await {

@@ -12,7 +12,7 @@ use crate::job::run_settings::DECLARATION;
 /// Maximum length of an owner and of a job's name, in bytes.
 const NAME_BYTES_MAX: usize = 63;
 
-/// The owner of the declarations that stand for upgrades. No user can have this name, and release 0.3 skips it.
+/// The owner of the declarations that stand for upgrades. No user can have this name.
 pub(crate) const UPGRADES: &str = "upgrades.internal";
 /// The owner of the versions of materialized tables.
 const TABLES: &str = "tables.internal";
@@ -80,8 +80,7 @@ impl DeclaredName {
         self.kind().rules()
     }
 
-    /// Returns the folder that has the declarations of its owner.
-    pub(crate) fn folder(&self) -> &str {
+    pub(crate) fn owner(&self) -> &str {
         &self.owner
     }
 

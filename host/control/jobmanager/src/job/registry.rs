@@ -90,6 +90,11 @@ impl JobRegistry {
         self.lock().by_id.get(&job).map(|entry| entry.master.clone())
     }
 
+    /// Returns whether a task is carrying out a change.
+    pub(crate) fn is_claimed(&self, change: JobId) -> bool {
+        self.lock().changes.contains_key(&change)
+    }
+
     /// Returns `None` if another task has the claim.
     pub(crate) fn claim_change(&self, change: JobId, place: Option<Place>) -> Option<ChangeClaim> {
         let mut jobs = self.lock();

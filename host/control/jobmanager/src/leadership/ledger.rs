@@ -1,4 +1,4 @@
-//! The ledger: a copy of the records of jobs, streams and bundles in the shared storage (`docs/decisions/065-backups.md`).
+//! The ledger: a copy of the records of jobs, named jobs, streams and bundles in the shared storage (`docs/decisions/065-backups.md`).
 //!
 //! Checkpoints and streams move on after a backup. The ledger lets a leader notice that its metadata is older than the
 //! storage, and catch up before it resumes a job or deletes a file.

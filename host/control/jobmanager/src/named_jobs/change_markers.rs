@@ -1,34 +1,26 @@
-//! Marks the unfinished changes of all tenants in one folder, so that a new leader finds them with a single listing.
+//! Marks the unfinished changes of the tenants whose declarations are not in the metadata log yet. A leader of release
+//! 0.7 finds changes only through these markers.
 //!
 //! Invariant: a marker is written before its change is stored, and deleted after the change has ended.
 
 use bytes::Bytes;
 use millrace_storage::StorageLocation;
-use millrace_types::{JobId, TenantId, Timestamp};
+use millrace_types::{JobId, TenantId};
 
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::options::JobManagerOptions;
 use crate::tenancy::folders;
 
-/// The folder lies beside those of the tenants, none of which can have this name.
-const FOLDER: &str = "changes.internal";
-
 /// More than the longest content of a marker, which is `TENANT/OWNER/NAME`.
 const MARKER_BYTES_MAX: u64 = 1_024;
 
-pub(crate) struct Marker {
-    pub(crate) change: JobId,
-    pub(crate) tenant: TenantId,
-    pub(crate) name: DeclaredName,
-    pub(crate) written_at: Timestamp,
-}
-
+/// The folder lies beside those of the tenants, none of which can have this name.
 fn folder(options: &JobManagerOptions) -> StorageLocation {
-    options.tenants_dir.join(FOLDER)
+    options.tenants_dir.join("changes.internal")
 }
 
-pub(crate) async fn write(
+pub(super) async fn write(
     options: &JobManagerOptions,
     change: JobId,
     tenant: &TenantId,
@@ -38,23 +30,24 @@ pub(crate) async fn write(
     Ok(store.write_once(&change.to_string(), vec![Bytes::from(format!("{tenant}/{name}"))]).await?)
 }
 
-pub(crate) async fn delete(options: &JobManagerOptions, change: JobId) -> Result<(), DispatcherError> {
+pub(super) async fn delete(options: &JobManagerOptions, change: JobId) -> Result<(), DispatcherError> {
     let Some(store) = folders::open(&options.storage, &folder(options)).await? else { return Ok(()) };
     Ok(store.delete([change.to_string()]).await?)
 }
 
-pub(crate) async fn list(options: &JobManagerOptions) -> Result<Vec<Marker>, DispatcherError> {
+pub(super) async fn delete_all(options: &JobManagerOptions) -> Result<(), DispatcherError> {
+    Ok(options.storage.delete_folder(&folder(options)).await?)
+}
+
+pub(super) async fn list(options: &JobManagerOptions) -> Result<Vec<(TenantId, DeclaredName)>, DispatcherError> {
     let Some(store) = folders::open(&options.storage, &folder(options)).await? else { return Ok(Vec::new()) };
 
-    let mut markers = Vec::new();
+    let mut marked = Vec::new();
     for object in store.objects(None).await? {
-        let Ok(change) = object.path.parse() else { continue };
-        let Some(content) = store.read_start(&object.path, MARKER_BYTES_MAX).await? else { continue };
-        if let Some((tenant, name)) = parse(&content) {
-            markers.push(Marker { change, tenant, name, written_at: object.modified_at });
-        }
+        let content = store.read_start(&object.path, MARKER_BYTES_MAX).await?;
+        marked.extend(content.and_then(|content| parse(&content)));
     }
-    Ok(markers)
+    Ok(marked)
 }
 
 fn parse(content: &[u8]) -> Option<(TenantId, DeclaredName)> {

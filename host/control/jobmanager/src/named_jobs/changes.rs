@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_job_core::declared::Declaration;
-use millrace_types::{JobId, ProtocolVersion, TenantId};
+use millrace_types::{JobId, TenantId};
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, broadcast, watch};
 
 /// Number of ended changes by which a waiting request may fall behind. It then reports its own as still under way.
 const UNREAD_ENDS_MAX: usize = 1_024;
 
 pub(crate) struct Changes {
-    /// Whether a leader of release 0.5, which writes no markers, may have left changes unfinished.
-    pub(crate) may_lack_markers: bool,
     ends: broadcast::Sender<Arc<Declaration>>,
     /// The locks of the tenants that are accepting a change (shared) or cleaning up (exclusive).
-    artifacts: Mutex<BTreeMap<TenantId, Arc<RwLock<()>>>>,
+    artifacts: TenantLocks,
+    /// The locks of the tenants whose declarations are being stored (shared), or imported or tidied (exclusive).
+    pub(super) revisions: TenantLocks,
     /// The changes that wait for slots, each with a description of those and the signal that aborts it.
     slot_waits: Mutex<BTreeMap<JobId, (String, Arc<Notify>)>>,
     /// The changes that are under way, and whose end a removal waits for.
@@ -54,12 +54,11 @@ impl Drop for SlotWait<'_> {
 }
 
 impl Changes {
-    /// Takes the protocol version with which the tenure begins.
-    pub(crate) fn new(version: ProtocolVersion) -> Self {
+    pub(crate) fn new() -> Self {
         Self {
-            may_lack_markers: version < ProtocolVersion::DEPLOYMENTS,
             ends: broadcast::Sender::new(UNREAD_ENDS_MAX),
-            artifacts: Mutex::default(),
+            artifacts: TenantLocks::default(),
+            revisions: TenantLocks::default(),
             slot_waits: Mutex::default(),
             interrupted: watch::Sender::default(),
         }
@@ -78,12 +77,12 @@ impl Changes {
 
     /// Prevents a cleanup while a version is on its way into a declaration, since it may name any bundle or savepoint.
     pub(crate) async fn protect_artifacts(&self, tenant: &TenantId) -> OwnedRwLockReadGuard<()> {
-        self.lock_of(tenant).read_owned().await
+        self.artifacts.of(tenant).read_owned().await
     }
 
     /// Returns `None` while the tenant's artifacts are protected.
     pub(crate) fn begin_cleanup(&self, tenant: &TenantId) -> Option<OwnedRwLockWriteGuard<()>> {
-        self.lock_of(tenant).try_write_owned().ok()
+        self.artifacts.of(tenant).try_write_owned().ok()
     }
 
     pub(crate) fn begin_slot_wait(&self, change: JobId, slots: String) -> SlotWait<'_> {
@@ -120,9 +119,14 @@ impl Changes {
     fn slot_waits(&self) -> MutexGuard<'_, BTreeMap<JobId, (String, Arc<Notify>)>> {
         self.slot_waits.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
 
-    fn lock_of(&self, tenant: &TenantId) -> Arc<RwLock<()>> {
-        let mut locks = self.artifacts.lock().unwrap_or_else(PoisonError::into_inner);
+#[derive(Default)]
+pub(super) struct TenantLocks(Mutex<BTreeMap<TenantId, Arc<RwLock<()>>>>);
+
+impl TenantLocks {
+    pub(super) fn of(&self, tenant: &TenantId) -> Arc<RwLock<()>> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         locks.retain(|_, lock| Arc::strong_count(lock) > 1);
         Arc::clone(locks.entry(tenant.clone()).or_default())
     }

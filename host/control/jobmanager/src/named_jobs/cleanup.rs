@@ -45,12 +45,7 @@ impl TenantNamedJobs {
     async fn check_no_deployment_needs(&self, path: &str) -> Result<(), DispatcherError> {
         let Some(wanted) = self.locate(&Artifact::State(path.to_owned())).await? else { return Ok(()) };
 
-        for name in self.declaration_store().all().await? {
-            if !name.rules().protects_saved_state {
-                continue;
-            }
-
-            let (_, declaration) = self.read_declaration(&name).await?;
+        for (name, declaration) in self.summaries(|name| name.rules().protects_saved_state).await? {
             let Some(state) = declaration.current.and_then(|run| run.saved_state().cloned()) else { continue };
             if self.locate(&Artifact::State(state)).await?.as_ref() == Some(&wanted) {
                 return Err(DispatcherError::Conflict(format!(
@@ -110,7 +105,7 @@ impl TenantNamedJobs {
         newer: Option<(&DeclaredName, &Declaration)>,
     ) -> Result<BTreeSet<Artifact>, DispatcherError> {
         let mut stated = BTreeSet::new();
-        for name in self.declaration_store().all().await? {
+        for (name, _) in self.summaries(|_| true).await? {
             match newer {
                 Some((own, declaration)) if *own == name => stated.extend(declaration.needed_artifacts()),
                 _ => stated.extend(self.read_declaration(&name).await?.1.needed_artifacts()),

@@ -22,6 +22,9 @@ use crate::tenancy::access::Principal;
 /// Maximum number of a tenant's declarations, including those of jobs that have ended.
 const DECLARATIONS_MAX: usize = 1_000;
 
+/// Size of a tenant's declarations in the metadata, from which on no version may grow. Every JobManager has them in memory.
+const DECLARED_BYTES_MAX: usize = 64 << 20;
+
 /// Number of tries to store a change while others write the same declaration.
 const TRIES_MAX: u32 = 4;
 
@@ -66,26 +69,21 @@ pub struct AcceptedChange {
 }
 
 impl TenantNamedJobs {
-    /// Returns the declarations of an owner, by name.
+    /// Returns the summaries of an owner's declarations, by name.
     pub async fn declarations(&self, owner: &str) -> Result<Vec<(String, Declaration)>, DispatcherError> {
-        let mut found = Vec::new();
-        for name in self.declaration_store().names(owner).await? {
-            let declaration = self.declaration(owner, &name.name).await?;
-            // A removal may have left an empty revision.
-            if declaration != Declaration::default() {
-                found.push((name.name, declaration));
-            }
-        }
-        Ok(found)
+        let found = self.deployments(Some(owner)).await?;
+        Ok(found.into_iter().map(|(name, declaration)| (name.name, declaration)).collect())
     }
 
-    /// Returns a declaration, which is empty if the job was never declared.
+    /// Returns the summary of a declaration, which is empty if the job was never declared.
     pub async fn declaration(&self, owner: &str, name: &str) -> Result<Declaration, DispatcherError> {
         self.current_declaration(&DeclaredName::new(owner, name)?).await
     }
 
+    /// Returns the summary of a declaration, which needs no request to the storage.
     pub(crate) async fn current_declaration(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
-        let (_, declaration) = self.read_declaration(name).await?;
+        let mut declaration = self.declaration_store().summary(name).await?;
+        self.update(name, &mut declaration);
         if declaration.change.is_some() {
             // Does nothing if the change is being carried out.
             self.settle(name.clone());
@@ -163,11 +161,11 @@ impl TenantNamedJobs {
     /// Deletes the declaration of a job that has ended. Its savepoints and checkpoints stay.
     pub async fn forget_declaration(&self, owner: &str, name: &str) -> Result<(), DispatcherError> {
         let name = DeclaredName::new(owner, name)?;
-        let (_, declaration) = self.read_declaration(&name).await?;
+        let (revision, declaration) = self.read_declaration(&name).await?;
         if declaration.running().is_some() || declaration.change.is_some() {
             return Err(DispatcherError::Conflict(format!("the declared job {name} has not ended: stop it first")));
         }
-        self.remove_declaration(&name).await
+        if declaration.is_empty() { Ok(()) } else { self.remove_declaration(&name, revision).await }
     }
 
     async fn accept(&self, name: &DeclaredName, request: &ChangeRequest) -> Result<AcceptedChange, DispatcherError> {
@@ -202,7 +200,7 @@ impl TenantNamedJobs {
 
         let origin = self.origin_of(request, &declaration)?;
         let (mut plan, mut warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
-        if let Some(first) = to.as_ref().filter(|_| declaration == Declaration::default()) {
+        if let Some(first) = to.as_ref().filter(|_| declaration.is_empty()) {
             warnings.extend(self.reused_name_warning(name, first));
         }
 
@@ -226,8 +224,11 @@ impl TenantNamedJobs {
         if let Some(to) = &to {
             self.dispatcher().bundle(&to.bundle)?;
         }
-        if revision == 0 {
+        if declaration.is_empty() {
             self.check_room_for_declaration().await?;
+        }
+        if let Goal::Run(to) = &request.goal {
+            self.check_room_for_version(&declaration, to)?;
         }
 
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
@@ -261,13 +262,27 @@ impl TenantNamedJobs {
     }
 
     async fn check_room_for_declaration(&self) -> Result<(), DispatcherError> {
-        let names = self.declaration_store().all().await?;
-        if names.iter().filter(|name| name.kind() != Kind::Upgrade).count() < DECLARATIONS_MAX {
+        if self.declaration_store().summaries(|name| name.kind() != Kind::Upgrade).await?.len() < DECLARATIONS_MAX {
             return Ok(());
         }
         Err(DispatcherError::OverQuota(format!(
             "the tenant has reached the limit of {DECLARATIONS_MAX} declared jobs: remove unused ones with DELETE \
              /deployments/NAME or DELETE /declarations/OWNER/NAME"
+        )))
+    }
+
+    /// Refuses a version that is larger than the current one, if the tenant's part of the metadata is full.
+    fn check_room_for_version(&self, declaration: &Declaration, to: &Version) -> Result<(), DispatcherError> {
+        let records = self.declaration_store().in_log().unwrap_or_default();
+        let used: usize = records.by_name.values().map(|record| record.json.len()).sum();
+        let grows = declaration.current.as_ref().is_none_or(|run| to.settings_bytes() > run.version.settings_bytes());
+        if used < DECLARED_BYTES_MAX || !grows {
+            return Ok(());
+        }
+        Err(DispatcherError::OverQuota(format!(
+            "the tenant's named jobs have reached the limit of {} MiB of arguments, variables and options: remove \
+             unused ones, or put long input into a file and pass its path",
+            DECLARED_BYTES_MAX >> 20
         )))
     }
 }

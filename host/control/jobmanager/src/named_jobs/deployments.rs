@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::try_join_all;
 use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage, Version};
 use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion, Warning, WarningCode};
 use tokio::sync::broadcast::Receiver;
@@ -13,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::clock;
 use crate::error::DispatcherError;
-use crate::job::declared_name::DeclaredName;
+use crate::job::declared_name::{DeclaredName, check_name};
 use crate::mandates::within_mandate;
 use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
 use crate::named_jobs::service::TenantNamedJobs;
@@ -23,9 +22,6 @@ use crate::tenancy::access::Principal;
 
 /// How long a request waits for the outcome of a change, unless it states a time.
 pub const DEFAULT_WAIT: Duration = Duration::from_secs(120);
-
-/// Number of declarations that a listing reads at once.
-const READS_AT_ONCE: usize = 16;
 
 impl AcceptedChange {
     /// Waits until the change has ended, and updates the declaration. After `limit`, leaves it as it was accepted.
@@ -48,36 +44,44 @@ async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>, limit: Dur
     None
 }
 
+fn existing(name: &DeclaredName, declaration: Declaration) -> Result<Declaration, DispatcherError> {
+    if !declaration.is_empty() {
+        return Ok(declaration);
+    }
+    Err(DispatcherError::NotFound(format!(
+        "there is no deployment \"{}\": GET /deployments lists the names, and the owners of the jobs of `millrace apply`",
+        name.name
+    )))
+}
+
 impl TenantNamedJobs {
-    /// Returns the named jobs of an owner, or all of them, ordered by name.
+    /// Returns the summaries of an owner's named jobs, or of all, ordered by name.
     pub async fn deployments(&self, owner: Option<&str>) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
-        let mut names = match owner {
-            Some(owner) => self.declaration_store().names(owner).await?,
-            None => self.named_jobs().await?,
-        };
-        names.sort_by(|a, b| a.name.cmp(&b.name));
-
-        let mut found = Vec::new();
-        for batch in names.chunks(READS_AT_ONCE) {
-            let declarations = try_join_all(batch.iter().map(|name| self.current_declaration(name))).await?;
-            found.extend(batch.iter().cloned().zip(declarations));
+        if let Some(owner) = owner {
+            check_name("an owner", owner)?;
         }
+        let is_listed = |name: &DeclaredName| {
+            name.rules().is_listed_as_deployment && owner.is_none_or(|owner| name.owner() == owner)
+        };
 
-        // A name may have been removed since it was listed.
-        found.retain(|(_, declaration)| *declaration != Declaration::default());
+        let mut found = self.summaries(is_listed).await?;
+        found.sort_by(|(a, _), (b, _)| a.name.cmp(&b.name));
+        for (name, _) in found.iter().filter(|(_, declaration)| declaration.change.is_some()) {
+            // Does nothing if the change is being carried out.
+            self.settle(name.clone());
+        }
         Ok(found)
     }
 
+    /// Returns the summary of a named job.
     pub async fn deployment(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
-        let declaration = self.current_declaration(name).await?;
-        if declaration == Declaration::default() {
-            return Err(DispatcherError::NotFound(format!(
-                "there is no deployment \"{}\": GET /deployments lists the names, and the owners of the jobs of \
-                 `millrace apply`",
-                name.name
-            )));
-        }
-        Ok(declaration)
+        existing(name, self.current_declaration(name).await?)
+    }
+
+    /// Returns a named job with all versions of its history.
+    pub async fn deployment_with_history(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
+        let summary = self.deployment(name).await?;
+        if summary.history.is_partial { existing(name, self.read_declaration(name).await?.1) } else { Ok(summary) }
     }
 
     /// Stores code, and accepts it as the next version of a named job. Also returns warnings about the upload.
@@ -219,16 +223,6 @@ impl TenantNamedJobs {
             end_of(change.id, &mut ends, DEFAULT_WAIT).await;
         }
         Ok(())
-    }
-
-    async fn named_jobs(&self) -> Result<Vec<DeclaredName>, DispatcherError> {
-        Ok(self
-            .declaration_store()
-            .all()
-            .await?
-            .into_iter()
-            .filter(|name| name.rules().is_listed_as_deployment)
-            .collect())
     }
 
     /// Refuses a feature whose declarations a leader of release 0.5 would not understand.

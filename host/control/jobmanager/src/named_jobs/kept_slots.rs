@@ -8,8 +8,8 @@ use millrace_job_core::declared::{Declaration, Kind};
 use millrace_resource_core::{Input, KeptSlots};
 use millrace_types::TenantId;
 
-use super::change_markers;
 use super::store::DeclarationStore;
+use super::watching::unfinished_changes;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::job::named_job_slots::uses_named_job_slots;
@@ -56,10 +56,10 @@ pub(crate) async fn renew(options: &JobManagerOptions, records: &Records, resour
     }
 
     let renewing = async {
-        let markers = change_markers::list(options).await?;
-        let each = markers.iter().map(async |marker| {
-            let (_, declaration) = DeclarationStore::of(options, &marker.tenant).read(&marker.name).await?;
-            keep(options, records, resources, &marker.tenant, &marker.name, &declaration).await;
+        let changes = unfinished_changes(options, &records.state()).await?;
+        let each = changes.iter().map(async |(tenant, name)| {
+            let declaration = DeclarationStore::of(options, records, tenant).summary(name).await?;
+            keep(options, records, resources, tenant, name, &declaration).await;
             Ok(())
         });
         join_all(each).await.into_iter().collect::<Result<(), DispatcherError>>()

@@ -45,7 +45,9 @@ impl TenantNamedJobs {
         order: Option<PendingUpgrade>,
     ) -> Result<(), DispatcherError> {
         check_mandate()?;
-        if let Some(change) = &declaration.change {
+        if let Some(change) = &declaration.change
+            && self.declaration_store().in_log().is_none()
+        {
             change_markers::write(&self.service.options, change.id, &self.tenant, name).await?;
         }
 
@@ -87,6 +89,12 @@ impl TenantNamedJobs {
 
     async fn try_to_settle(&self, name: &DeclaredName, claim: &mut Option<ChangeClaim>) -> Result<(), DispatcherError> {
         loop {
+            // Each request for a job's status comes here during a change.
+            let summary = self.declaration_store().summary(name).await?;
+            if claim.is_none() && summary.change.is_some_and(|change| self.service.registry.is_claimed(change.id)) {
+                return Ok(());
+            }
+
             let (revision, stored) = self.declaration_store().read(name).await?;
             let mut declaration = stored.clone();
             self.update(name, &mut declaration);
@@ -131,7 +139,7 @@ impl TenantNamedJobs {
 
         Box::pin(self.clean_up(name, &mut declaration)).await;
         if last_step == Step::Remove {
-            self.remove_declaration(name).await?;
+            self.remove_declaration(name, revision).await?;
         } else {
             self.store_declaration(name, revision, &declaration).await?;
         }
@@ -142,14 +150,12 @@ impl TenantNamedJobs {
         Box::pin(self.release_deleted_uploads()).await;
 
         self.service.changes.announce_end(declaration);
-        self.delete_marker(change).await;
-        Ok(())
-    }
-
-    pub(super) async fn delete_marker(&self, change: JobId) {
-        if let Err(error) = change_markers::delete(&self.service.options, change).await {
+        if self.declaration_store().in_log().is_none()
+            && let Err(error) = change_markers::delete(&self.service.options, change).await
+        {
             tracing::warn!(%change, %error, "the marker of a change could not be deleted yet");
         }
+        Ok(())
     }
 
     /// Carries out steps until the declaration has to be stored or removed, and returns that step.

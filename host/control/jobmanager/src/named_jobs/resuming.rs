@@ -27,8 +27,7 @@ impl TenantNamedJobs {
 
         let deadline = Instant::now() + STOPPING_WAIT_MAX;
         let mut results = Vec::new();
-        let names = self.declaration_store().all().await?;
-        for name in names.into_iter().filter(|name| name.rules().resumes_after_suspension) {
+        for (name, _) in self.summaries(|name| name.rules().resumes_after_suspension).await? {
             match Box::pin(self.resume_if_suspended(&name, suspension, deadline)).await {
                 Ok(true) => results.push((name, Ok(()))),
                 Ok(false) => {}

@@ -17,9 +17,7 @@ use crate::job::interface::Interface;
 use crate::job::operations;
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, begin_with, declared_options, with_overrides};
 use crate::job::views::root_failure;
-use crate::mandates::check_mandate;
 use crate::named_jobs::service::TenantNamedJobs;
-use crate::named_jobs::store::DeclarationStore;
 
 fn head(vertex: &JobVertex) -> Option<&String> {
     vertex.nodes.first().map(|(_, node)| &node.uid)
@@ -67,48 +65,6 @@ impl Jobs for TenantNamedJobs {
 }
 
 impl TenantNamedJobs {
-    pub(super) fn declaration_store(&self) -> DeclarationStore<'_> {
-        DeclarationStore::of(&self.service.options, &self.tenant)
-    }
-
-    /// Returns the names of the tenant's declarations of one kind.
-    pub(crate) async fn names_of(&self, kind: Kind) -> Result<Vec<DeclaredName>, DispatcherError> {
-        Ok(self.declaration_store().all().await?.into_iter().filter(|name| name.kind() == kind).collect())
-    }
-
-    /// Returns the newest revision of a declaration, with what has become of its job since.
-    pub(crate) async fn read_declaration(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
-        let (revision, mut declaration) = self.declaration_store().read(name).await?;
-        self.update(name, &mut declaration);
-        Ok((revision, declaration))
-    }
-
-    /// Writes the revision after the one that was read.
-    pub(crate) async fn store_declaration(
-        &self,
-        name: &DeclaredName,
-        read: u64,
-        declaration: &Declaration,
-    ) -> Result<(), DispatcherError> {
-        check_mandate()?;
-        let store = self.declaration_store();
-        self.service.late_writes.watch(&self.tenant, name, store.write(name, read, declaration)).await?;
-        self.service.records.touch_storage(&self.tenant);
-        Ok(())
-    }
-
-    pub(crate) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
-        check_mandate()?;
-        let (store, late_writes) = (self.declaration_store(), &self.service.late_writes);
-        let newest = late_writes.watch(&self.tenant, name, store.remove(name)).await?;
-        if store.is_in_s3() && late_writes.may_arrive(&self.tenant, name) {
-            // The abandoned write may be that of the revision after the newest one.
-            store.write(name, newest + 1, &Declaration::default()).await?;
-        }
-        self.service.records.touch_storage(&self.tenant);
-        Ok(())
-    }
-
     /// Returns false while a leader of release 0.5 might rewrite a declaration, and drop what it does not know.
     pub(super) fn supports_deployments(&self) -> bool {
         self.service.records.state().version() >= ProtocolVersion::DEPLOYMENTS

@@ -8,7 +8,6 @@ use millrace_job_core::declared::Declaration;
 use tokio::runtime::Handle;
 
 use super::changes::Changes;
-use super::late_writes::LateWrites;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
@@ -27,7 +26,6 @@ pub struct NamedJobs {
     pub(super) resources: ResourceManager,
     pub(super) mirrors: Box<dyn MirrorSteps>,
     pub(super) changes: Changes,
-    pub(super) late_writes: LateWrites,
     /// Tasks that are spawned here end with the tenure.
     pub(super) runtime: Handle,
 }
@@ -73,18 +71,7 @@ impl NamedJobs {
         mirrors: Box<dyn MirrorSteps>,
         runtime: Handle,
     ) -> Self {
-        let changes = Changes::new(records.state().version());
-        Self {
-            dispatcher,
-            options,
-            records,
-            registry,
-            resources,
-            mirrors,
-            changes,
-            late_writes: LateWrites::default(),
-            runtime,
-        }
+        Self { dispatcher, options, records, registry, resources, mirrors, changes: Changes::new(), runtime }
     }
 }
 

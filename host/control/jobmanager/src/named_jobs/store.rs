@@ -1,134 +1,193 @@
-//! Stores declarations in the tenant's part of the cluster's storage, as `declarations/OWNER/NAME/REVISION`.
+//! Reads and writes a tenant's declarations (`docs/decisions/069-declared-jobs.md`).
 //!
-//! Invariant: a revision is written once. Of two writers that have read the same revision, one fails.
+//! The metadata log has each declaration without its earlier versions, and names the file that has all of it
+//! (`revisions.rs`). Until a tenant's declarations have been imported (`importing.rs`), the newest file decides instead,
+//! as it does for a leader of release 0.7.
+//!
+//! Invariants:
+//! - A file is written before the log names it, and deleted only after the log and the ledger have ceased to. So a write
+//!   or deletion that arrives late changes nothing.
+//! - Of two writers that have read the same revision, one fails.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use futures::{StreamExt, TryStreamExt, stream};
 use millrace_job_core::declared::Declaration;
-use millrace_storage::{CheckpointStore, StorageAccess, StorageLocation};
+use millrace_metadata_core::{MetadataState, NamedJobRecord, NamedJobRecords, TenantChange};
 use millrace_types::TenantId;
 
+use super::revisions::{RevisionFiles, from_json, to_json};
 use crate::error::DispatcherError;
-use crate::job::declared_name::{DeclaredName, UPGRADES, check_name};
+use crate::job::declared_name::DeclaredName;
 use crate::options::JobManagerOptions;
-use crate::tenancy::folders;
+use crate::records::Records;
 
-/// Maximum size of a revision, in bytes. It has a few versions, each with its arguments and options.
-const REVISION_BYTES_MAX: u64 = 16 * 1024 * 1024;
+/// Number of files that are read concurrently.
+pub(super) const READS_AT_ONCE: usize = 16;
 
-/// Number of revisions that are kept, so that a slow writer finds its number taken.
-const REVISIONS_KEPT: u64 = 16;
-
+/// Number of tries to read a declaration whose file is replaced meanwhile.
 const READ_TRIES_MAX: u32 = 3;
 
-/// The declarations of a tenant.
 pub(crate) struct DeclarationStore<'a> {
-    storage: &'a StorageAccess,
-    folder: StorageLocation,
+    records: &'a Records,
+    tenant: &'a TenantId,
+    files: RevisionFiles<'a>,
 }
 
-async fn revisions(store: &CheckpointStore, name: &DeclaredName) -> Result<Vec<u64>, DispatcherError> {
-    let objects = store.objects(Some(&name.to_string())).await?;
-    Ok(objects.iter().filter_map(|object| object.path.rsplit('/').next()?.parse().ok()).collect())
+/// Returns a tenant's records, unless its files still decide.
+pub(super) fn records_in_force(state: &MetadataState, tenant: &TenantId) -> Option<Arc<NamedJobRecords>> {
+    let records = &state.tenant(tenant)?.named_jobs;
+    records.changes.is_some().then(|| Arc::clone(records))
+}
+
+/// Returns what the log keeps of a declaration; `None` for an empty one.
+pub(super) fn record_of(
+    revision: u64,
+    declaration: &Declaration,
+) -> Result<Option<Arc<NamedJobRecord>>, DispatcherError> {
+    if declaration.is_empty() {
+        return Ok(None);
+    }
+    let json = to_json(&declaration.summary())?.into();
+    Ok(Some(Arc::new(NamedJobRecord { revision, is_changing: declaration.change.is_some(), json })))
 }
 
 impl<'a> DeclarationStore<'a> {
-    pub(crate) fn of(options: &'a JobManagerOptions, tenant: &TenantId) -> Self {
-        Self { storage: &options.storage, folder: folders::declarations(options, tenant) }
+    pub(super) fn of(options: &'a JobManagerOptions, records: &'a Records, tenant: &'a TenantId) -> Self {
+        Self { records, tenant, files: RevisionFiles::of(options, tenant) }
     }
 
-    /// Returns the names of an owner's jobs.
-    pub(crate) async fn names(&self, owner: &str) -> Result<Vec<DeclaredName>, DispatcherError> {
-        check_name("an owner", owner)?;
-        let Some(store) = folders::open(self.storage, &self.folder.join(owner)).await? else { return Ok(Vec::new()) };
-        let mut names = store.folders().await?;
-        names.sort();
-        Ok(names.iter().filter_map(|name| DeclaredName::new(owner, name).ok()).collect())
+    pub(super) fn in_log(&self) -> Option<Arc<NamedJobRecords>> {
+        records_in_force(&self.records.state(), self.tenant)
     }
 
-    /// Returns the declarations that stand for upgrades.
-    pub(crate) async fn upgrades(&self) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
-        let Some(store) = folders::open(self.storage, &self.folder.join(UPGRADES)).await? else {
-            return Ok(Vec::new());
+    /// Returns the [summaries](Declaration::summary) of the wanted declarations, ordered by owner and name.
+    pub(super) async fn summaries(
+        &self,
+        is_wanted: impl Fn(&DeclaredName) -> bool,
+    ) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
+        let mut names: Vec<DeclaredName> = match self.in_log() {
+            Some(records) => records.by_name.keys().filter_map(|name| DeclaredName::parse(name)).collect(),
+            None => self.files.newest(None).await?.into_keys().collect(),
         };
-        let mut found = Vec::new();
-        for name in store.folders().await?.iter().filter_map(|job| job.parse().ok()).map(DeclaredName::of_upgrade) {
-            let (_, declaration) = self.read(&name).await?;
-            found.push((name, declaration));
-        }
+        names.retain(is_wanted);
+        names.sort();
+
+        let reads = stream::iter(names).map(|name| async move { self.summary(&name).await.map(|found| (name, found)) });
+        let mut found: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
+        found.retain(|(_, declaration)| !declaration.is_empty());
         Ok(found)
     }
 
-    /// Returns the names of all the tenant's declarations, with those of upgrades.
-    pub(crate) async fn all(&self) -> Result<BTreeSet<DeclaredName>, DispatcherError> {
-        let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(BTreeSet::new()) };
-        let objects = store.objects(None).await?;
-        Ok(objects.iter().filter_map(|object| DeclaredName::parse(object.path.rsplit_once('/')?.0)).collect())
+    /// Returns the [summary](Declaration::summary) of a declaration, which is empty if the name has none.
+    pub(super) async fn summary(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
+        match self.in_log() {
+            Some(records) => Ok(summary_in(&records, name)?.1),
+            None => Ok(self.read(name).await?.1.summary()),
+        }
     }
 
-    /// Returns the newest revision of a declaration. Revision 0 is the empty one.
-    pub(crate) async fn read(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
-        let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(Default::default()) };
-
-        // A revision vanishes after it was listed if the declaration is being removed.
+    /// Returns a whole declaration, and its revision. Revision 0 is the empty one.
+    pub(super) async fn read(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
         for _ in 0..READ_TRIES_MAX {
-            let Some(revision) = revisions(&store, name).await?.into_iter().max() else {
-                return Ok(Default::default());
+            let found = match self.in_log() {
+                Some(records) => self.read_from_log(&records, name).await?,
+                None => self.read_newest_file(name).await?,
             };
-            let path = format!("{name}/{revision}");
-            let Some(json) = store.read_start(&path, REVISION_BYTES_MAX).await? else { continue };
-
-            let unreadable =
-                |error| DispatcherError::Internal(format!("{} cannot be read: {error}", store.full_name(&path)));
-            return Ok((revision, serde_json::from_slice(&json).map_err(unreadable)?));
+            if let Some(found) = found {
+                return Ok(found);
+            }
         }
         Err(DispatcherError::Unavailable(format!("the declaration of {name} has just changed: try again")))
     }
 
-    /// Writes the revision after the one that was read.
+    /// Returns `None` if the declaration has changed meanwhile.
+    async fn read_from_log(
+        &self,
+        records: &NamedJobRecords,
+        name: &DeclaredName,
+    ) -> Result<Option<(u64, Declaration)>, DispatcherError> {
+        let (revision, mut summary) = summary_in(records, name)?;
+        if !summary.history.is_partial {
+            return Ok(Some((revision, summary)));
+        }
+
+        let problem = match self.files.read(name, revision).await {
+            Ok(Some(whole)) => return Ok(Some((revision, whole))),
+            Err(error) if error.is_retryable() => return Err(error),
+            Err(damage) => damage.to_string(),
+            Ok(None) => "its file is missing".to_owned(),
+        };
+        if self.in_log().is_none_or(|now| now.revision(&name.to_string()) != revision) {
+            return Ok(None);
+        }
+
+        // The job can still be paused, fixed and removed.
+        tracing::error!(tenant = %self.tenant, %name, problem, "the earlier versions of a named job are lost");
+        summary.history.is_partial = false;
+        Ok(Some((revision, summary)))
+    }
+
+    async fn read_newest_file(&self, name: &DeclaredName) -> Result<Option<(u64, Declaration)>, DispatcherError> {
+        let found = match self.files.newest(Some(name)).await?.remove(name) {
+            Some(revision) => self.files.read(name, revision).await?.map(|declaration| (revision, declaration)),
+            None => Some(Default::default()),
+        };
+        // After an import, the newest file may be one that the log has refused.
+        if self.in_log().is_some() { Ok(None) } else { Ok(found) }
+    }
+
+    /// Replaces the revision that was read. An empty declaration removes the name. The caller keeps imports and
+    /// [`Self::delete_unused_files`] from running meanwhile.
     ///
     /// # Errors
     /// [`DispatcherError::Unavailable`] if another writer came first, or the storage fails.
-    pub(crate) async fn write(
-        &self,
-        name: &DeclaredName,
-        read: u64,
-        next: &Declaration,
-    ) -> Result<(), DispatcherError> {
-        let json = serde_json::to_vec(next).map_err(|error| DispatcherError::Internal(error.to_string()))?;
-        // A write creates only one level of folders.
-        let owned = folders::create(self.storage, &self.folder.join(name.folder())).await?;
-        owned.write_once(&format!("{}/{}", name.name, read + 1), vec![json.into()]).await?;
-        if read < REVISIONS_KEPT {
-            return Ok(());
+    pub(super) async fn write(&self, name: &DeclaredName, read: u64, next: &Declaration) -> Result<(), DispatcherError> {
+        debug_assert!(!next.history.is_partial, "a summary would drop the earlier versions");
+        // Old metadata may lack a newer revision.
+        self.records.wait_until_current().await?;
+        if self.in_log().is_none() {
+            return self.files.write(name, read + 1, next).await;
         }
 
-        let tidied = async {
-            let store = folders::create(self.storage, &self.folder).await?;
-            let old = revisions(&store, name).await?.into_iter().filter(|old| old + REVISIONS_KEPT <= read);
-            let old: Vec<_> = old.map(|old| format!("{name}/{old}")).collect();
-            Ok::<_, DispatcherError>(store.delete(old).await?)
-        };
-        if let Err(error) = tidied.await {
-            tracing::warn!(%name, %error, "old revisions of a declaration could not be deleted");
+        // A failed write may have left a file, so each try takes a number of its own.
+        let revision = read + 1 + u64::from(rand::random::<u32>());
+        let record = record_of(revision, next)?;
+        if record.is_some() {
+            self.files.write(name, revision, next).await?;
+        }
+        let change = TenantChange::SetNamedJob { name: name.to_string(), replaces: read, record };
+        self.records.change_tenant(self.tenant, change).await?;
+
+        // An outcome that a client is told has to survive a restore. The stages before it reach the ledger ahead of
+        // the jobs that they start.
+        if next.change.is_none() {
+            self.records.ledger.flush().await;
         }
         Ok(())
     }
 
-    pub(crate) fn is_in_s3(&self) -> bool {
-        matches!(self.folder, StorageLocation::S3 { .. })
-    }
-
-    /// Deletes a declaration, and returns its newest revision. Old revisions go first, so that none of them ever becomes
-    /// the newest.
-    pub(crate) async fn remove(&self, name: &DeclaredName) -> Result<u64, DispatcherError> {
-        let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(0) };
-        let mut revisions = revisions(&store, name).await?;
-        revisions.sort_unstable();
-        for revision in &revisions {
-            store.delete([format!("{name}/{revision}")]).await?;
+    /// Deletes the files of one name, or of all, that the log does not name. The caller keeps writers away meanwhile.
+    pub(super) async fn delete_unused_files(&self, only: Option<&DeclaredName>) -> Result<(), DispatcherError> {
+        let Some(records) = self.in_log() else { return Ok(()) };
+        let mut unused = self.files.list(only).await?;
+        unused.retain(|(name, revision)| records.revision(&name.to_string()) != *revision);
+        if unused.is_empty() {
+            return Ok(());
         }
-        self.storage.delete_folder(&self.folder.join(name.folder()).join(&name.name)).await?;
-        Ok(revisions.last().copied().unwrap_or(0))
+
+        // A write whose outcome is unknown may still name one of them, and so may the ledger.
+        let settled = self.records.barrier().await?;
+        self.records.ledger.check_up_to_date()?;
+        let Some(records) = records_in_force(&settled, self.tenant) else { return Ok(()) };
+        unused.retain(|(name, revision)| records.revision(&name.to_string()) != *revision);
+        self.files.delete(&unused).await
+    }
+}
+
+fn summary_in(records: &NamedJobRecords, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
+    match records.by_name.get(&name.to_string()) {
+        Some(record) => Ok((record.revision, from_json(name, record.revision, &record.json)?)),
+        None => Ok(Default::default()),
     }
 }

@@ -6,14 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_types::{JobId, TenantId};
+use futures::{StreamExt, stream};
+use millrace_metadata_core::MetadataState;
+use millrace_types::{JobId, ProtocolVersion, TenantId};
 use tokio::time::sleep;
 
-use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
-use crate::named_jobs::change_markers::{self, Marker};
-use crate::named_jobs::service::{NamedJobs, TenantNamedJobs};
+use crate::named_jobs::change_markers;
+use crate::named_jobs::service::NamedJobs;
+use crate::named_jobs::store::records_in_force;
+use crate::options::JobManagerOptions;
 use crate::scoped::Scoped;
 use crate::tenancy::visits::Visits;
 
@@ -24,12 +27,38 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const RESUME_INTERVAL: Duration = Duration::from_secs(600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Age at which a marker without a change is deleted. The change of a newer one may be about to be stored.
-const STALE_AFTER_MS: u64 = 3_600_000;
+/// Number of tenants whose declarations are imported concurrently.
+const IMPORTS_AT_ONCE: usize = 8;
+
+/// Returns the names that have a change under way.
+pub(super) async fn unfinished_changes(
+    options: &JobManagerOptions,
+    state: &MetadataState,
+) -> Result<Vec<(TenantId, DeclaredName)>, DispatcherError> {
+    let mut found = Vec::new();
+    for (tenant, record) in state.added_tenants() {
+        let changing = record.named_jobs.by_name.iter().filter(|(_, record)| record.is_changing);
+        found.extend(changing.filter_map(|(name, _)| Some((tenant.clone(), DeclaredName::parse(name)?))));
+    }
+
+    if !tenants_to_import(state).is_empty() {
+        found.extend(change_markers::list(options).await?);
+    }
+    Ok(found)
+}
+
+fn tenants_to_import(state: &MetadataState) -> BTreeSet<TenantId> {
+    let mut tenants = state.all_tenants();
+    tenants.retain(|tenant| state.knows_tenant(tenant) && records_in_force(state, tenant).is_none());
+    tenants
+}
 
 impl NamedJobs {
     /// Notes the ends of declared jobs before their records expire.
     pub(crate) async fn watch_declared_jobs(self: Arc<Self>) {
+        // Old metadata may have declarations that were replaced since.
+        self.records.ledger.compared_at_last().await;
+
         let mut visits = Visits::default();
         let mut seen = BTreeMap::<TenantId, BTreeSet<JobId>>::new();
         loop {
@@ -50,60 +79,59 @@ impl NamedJobs {
 
     /// Continues the changes that earlier leaders have left, or that a long outage has interrupted.
     pub(crate) async fn resume_changes(self: Arc<Self>) {
-        let mut unmarked = Vec::new();
-        if self.changes.may_lack_markers {
-            unmarked.extend(self.records.state().tenants().cloned());
+        self.records.ledger.compared_at_last().await;
+        loop {
+            let has_resumed = self.settle_unfinished().await;
+            sleep(if has_resumed { RESUME_INTERVAL } else { RETRY_INTERVAL }).await;
+        }
+    }
+
+    /// Returns whether the changes could be listed.
+    async fn settle_unfinished(self: &Arc<Self>) -> bool {
+        match unfinished_changes(&self.options, &self.records.state()).await {
+            Ok(changes) => {
+                for (tenant, name) in changes {
+                    Scoped::new(self, &tenant).settle(name);
+                }
+                true
+            }
+            Err(error) => {
+                tracing::warn!(%error, "unfinished changes could not be listed");
+                false
+            }
+        }
+    }
+
+    /// Imports each tenant's declarations, as soon as no leader of release 0.7 can follow.
+    pub(crate) async fn import_declarations(self: Arc<Self>) {
+        self.records.ledger.compared_at_last().await;
+        let mut states = self.records.watch();
+        while self.records.state().version() < ProtocolVersion::NAMED_JOBS {
+            if states.changed().await.is_none() {
+                return;
+            }
         }
 
-        loop {
-            for tenant in std::mem::take(&mut unmarked) {
-                if let Err(error) = Scoped::new(&self, &tenant).mark_changes().await {
-                    tracing::warn!(%tenant, %error, "declarations could not be read");
-                    unmarked.push(tenant);
-                }
-            }
-
-            let mut pause = if unmarked.is_empty() { RESUME_INTERVAL } else { RETRY_INTERVAL };
-            match change_markers::list(&self.options).await {
-                Ok(markers) => {
-                    for marker in markers {
-                        Scoped::new(&self, &marker.tenant).resume_marked(marker).await;
+        let mut tenants = tenants_to_import(&self.records.state());
+        while !tenants.is_empty() {
+            let import = |tenant: TenantId| {
+                let named_jobs = Scoped::new(&self, &tenant);
+                async move {
+                    if let Err(error) = named_jobs.import_declarations().await {
+                        tracing::error!(%tenant, %error, "declarations could not be moved into the metadata yet");
                     }
                 }
-                Err(error) => {
-                    tracing::warn!(%error, "unfinished changes could not be listed");
-                    pause = RETRY_INTERVAL;
-                }
-            }
-            sleep(pause).await;
-        }
-    }
-}
+            };
+            stream::iter(tenants).for_each_concurrent(IMPORTS_AT_ONCE, import).await;
 
-impl TenantNamedJobs {
-    /// Writes the markers of the changes that release 0.5 has accepted.
-    async fn mark_changes(&self) -> Result<(), DispatcherError> {
-        let store = self.declaration_store();
-        for name in store.all().await? {
-            match store.read(&name).await.map(|(_, declaration)| declaration.change) {
-                Ok(Some(change)) => {
-                    change_markers::write(&self.service.options, change.id, &self.tenant, &name).await?
-                }
-                Ok(None) => {}
-                Err(error) if error.is_retryable() => return Err(error),
-                Err(error) => tracing::warn!(tenant = %self.tenant, %name, %error, "a declaration is damaged"),
+            // The changes of release 0.5 have no markers.
+            self.settle_unfinished().await;
+            tenants = tenants_to_import(&self.records.state());
+            if !tenants.is_empty() {
+                sleep(RETRY_INTERVAL).await;
+            } else if let Err(error) = change_markers::delete_all(&self.options).await {
+                tracing::warn!(%error, "the markers of changes could not be deleted");
             }
         }
-        Ok(())
-    }
-
-    async fn resume_marked(&self, marker: Marker) {
-        if clock::now().since_ms(marker.written_at) >= STALE_AFTER_MS
-            && let Ok((_, declaration)) = self.declaration_store().read(&marker.name).await
-            && declaration.change.is_none_or(|change| change.id != marker.change)
-        {
-            return self.delete_marker(marker.change).await;
-        }
-        self.settle(marker.name);
     }
 }

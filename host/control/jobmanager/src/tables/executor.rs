@@ -67,7 +67,11 @@ impl<'a> Executor<'a> {
             }
             Command::Cancel(job) => self.dispatcher.cancel(job).await?,
             Command::RemoveDeclaration(table) => {
-                self.tables.named_jobs().remove_declaration(&DeclaredName::of_table(table)).await?;
+                let name = DeclaredName::of_table(table);
+                let (revision, declaration) = tables.named_jobs().read_declaration(&name).await?;
+                if !declaration.is_empty() {
+                    tables.named_jobs().remove_declaration(&name, revision).await?;
+                }
             }
 
             Command::CheckReplay { next, current } => return self.check_replay(next, current).await,

@@ -1,4 +1,4 @@
-//! Changes a tenant's record: its grants, secrets, streams, alerts and catalog.
+//! Changes a tenant's record: its grants, secrets, streams, alerts, catalog and named jobs.
 
 use std::sync::Arc;
 
@@ -134,6 +134,13 @@ impl TenantRecord {
                     return Err(Rejection::CatalogChanged);
                 }
                 self.catalog = catalog;
+            }
+            TenantChange::SetNamedJob { name, replaces, record } => {
+                Arc::make_mut(&mut self.named_jobs).set(name, replaces, record)?;
+            }
+            TenantChange::CompleteImport { changes } => {
+                let records = Arc::make_mut(&mut self.named_jobs);
+                records.changes = records.changes.max(Some(changes));
             }
             TenantChange::AddFailures(failures) => add_failures(&mut self.failures, failures),
             TenantChange::RaiseAlert(alert) => self.raise(alert),

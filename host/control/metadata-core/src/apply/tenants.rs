@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_types::{Quota, TenantId, Timestamp};
+use millrace_types::{ProtocolVersion, Quota, TenantId, Timestamp};
 
 use crate::access::{RemovedTenant, TenantRecord};
 use crate::command::Applied;
 use crate::limits::{REMOVED_TENANTS_MAX, TENANTS_MAX};
+use crate::named_jobs::NamedJobRecords;
 use crate::rejection::{Rejection, check_count};
 use crate::state::{MetadataState, higher};
 
@@ -32,7 +33,12 @@ impl MetadataState {
             "remove unused ones"
         };
         check_count("tenants", added, self.tenants_max(), remedy)?;
-        self.records.insert(tenant, Arc::new(TenantRecord { added_at: at, quotas, ..TenantRecord::default() }));
+
+        // A new tenant has no files to import.
+        let changes = (self.version >= ProtocolVersion::NAMED_JOBS).then_some(0);
+        let named_jobs = Arc::new(NamedJobRecords { changes, ..NamedJobRecords::default() });
+        let record = TenantRecord { added_at: at, quotas, named_jobs, ..TenantRecord::default() };
+        self.records.insert(tenant, Arc::new(record));
         Ok(Applied::done())
     }
 

@@ -103,11 +103,11 @@ pub(crate) async fn begin_epoch(
         ledger
     };
     let skip_to = match verdict(&state, &ledger) {
-        _ if marker.is_some() => Some(restore(&own, blobs, &ledger).await?),
+        _ if marker.is_some() => Some(restore(options, &own, blobs, &ledger).await?),
         Verdict::Current if !is_outdated => None,
         Verdict::Current | Verdict::Behind => {
             tracing::warn!("the metadata is older than the storage: jobs resume from their newest checkpoints");
-            catching_up::run(&own, blobs, &ledger).await?;
+            catching_up::run(options, &own, blobs, &ledger).await?;
             let newest = ledger.listing.newest_epoch().map_or(epoch, |newest| newest.max(epoch));
             Some(LeaderEpoch(newest.0.saturating_add(SKIPPED_EPOCHS)))
         }
@@ -150,7 +150,7 @@ pub(crate) async fn begin_epoch(
 
 /// Catches up after an explicit restore, and returns the start of the new era. What is left of the old group finds that
 /// era in the ledger, and does not lead.
-async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> Result<LeaderEpoch, DispatcherError> {
+async fn restore(options: &JobManagerOptions, own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> Result<LeaderEpoch, DispatcherError> {
     tracing::warn!("the metadata was restored: jobs resume from their newest checkpoints");
     let state = own.state();
     if ledger.listing.names.is_empty() && state.unfinished_jobs().next().is_some() {
@@ -161,7 +161,7 @@ async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> 
     let epoch = ledger.listing.next_era();
     let name = Name { epoch, kind: Kind::Restored(ledger.listing.founded), copy: 0 };
     blobs.write_ledger(&name.to_string(), Bytes::new()).await?;
-    catching_up::run(own, blobs, ledger).await?;
+    catching_up::run(options, own, blobs, ledger).await?;
     Ok(epoch)
 }
 

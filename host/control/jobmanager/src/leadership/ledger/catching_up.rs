@@ -6,13 +6,15 @@ use millrace_graph::JobGraph;
 use millrace_metadata::{MetadataError, MetadataHandle};
 use millrace_metadata_core::{CatchUp, Command, JobRecord, MetadataState, TenantChange};
 use millrace_storage::BlobStore;
-use millrace_types::{BlobKey, BlobKind, Failure, FailureKind, JobStatus, TenantId};
+use millrace_types::{BlobKey, BlobKind, Failure, FailureKind, JobStatus, ProtocolVersion, TenantId};
 
 use super::contents::{self, Contents, Graphs, JobEntry, TenantEntry};
 use super::names::Kind;
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::run_settings::{RECOVERY_PATH, keep_checkpoints};
+use crate::named_jobs::importing::Import;
+use crate::options::JobManagerOptions;
 
 /// How many attempt numbers and checkpoint ids are skipped. They reach the ledger a moment after they are used, or later
 /// if its storage was failing.
@@ -28,6 +30,7 @@ pub(super) fn is_behind(state: &MetadataState, ledger: &Contents) -> bool {
     // A copy of a running member's file may be from the newest epoch.
     ledger.listing.newest_epoch() >= Some(state.epoch())
         || ledger.revision() > state.revision()
+        || !ledger.newer_named_jobs(state).is_empty()
         || entries.any(is_job_ahead)
 }
 
@@ -47,8 +50,9 @@ fn is_ahead(stored: &JobRecord, own: &JobRecord) -> bool {
     has_moved_on && !own.status.is_terminal()
 }
 
-/// Brings the tenants, streams, catalogs, bundles and jobs of the state up to date.
+/// Brings the tenants, streams, catalogs, bundles, named jobs and jobs of the state up to date.
 pub(super) async fn run(
+    options: &JobManagerOptions,
     metadata: &MetadataHandle,
     blobs: &BlobStore,
     ledger: &Contents,
@@ -77,6 +81,11 @@ pub(super) async fn run(
         tracing::error!(%tenant, "this tenant was deleted after the backup, and is suspended: purge it again");
         let change = Box::new(TenantChange::SetSuspended(true));
         propose(metadata, Command::ChangeTenant { tenant: tenant.clone(), change, at: Some(clock::now()) }).await?;
+    }
+    for (tenant, named_jobs) in ledger.newer_named_jobs(&metadata.state()) {
+        // The cluster had reached this version, even if the backup is older.
+        propose(metadata, Command::RaiseVersion { version: ProtocolVersion::NAMED_JOBS }).await?;
+        Import::new(options, metadata, tenant).of_revisions(&named_jobs.revisions, named_jobs.changes).await?;
     }
     take_jobs(metadata, blobs, ledger).await?;
     remove_deleted_bundles(metadata, blobs).await?;

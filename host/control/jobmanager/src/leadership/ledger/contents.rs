@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use millrace_metadata_core::{BundleRecord, CatalogRecord, JobRecord, MetadataState, StreamRecord};
+use millrace_metadata_core::{BundleRecord, CatalogRecord, JobRecord, MetadataState, NamedJobRecords, StreamRecord};
 use millrace_storage::{BlobStore, StorageError};
 use millrace_types::{JobId, LeaderEpoch, StreamName, TenantId, Timestamp};
 use serde::de::DeserializeOwned;
@@ -57,6 +57,30 @@ pub(super) struct TenantEntry {
     /// It has to fit the jobs, which fill its tables.
     #[serde(default)]
     pub(super) catalog: CatalogRecord,
+    /// `None` while the newest file of each name decides.
+    #[serde(default)]
+    pub(super) named_jobs: Option<NamedJobsEntry>,
+}
+
+/// Which revision of each name is current. The revisions have their own files, in the tenant's folder.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct NamedJobsEntry {
+    pub(super) changes: u64,
+    pub(super) revisions: BTreeMap<String, u64>,
+}
+
+impl NamedJobsEntry {
+    pub(super) fn of(records: &NamedJobRecords) -> Option<Self> {
+        let revisions = records.by_name.iter().map(|(name, record)| (name.clone(), record.revision)).collect();
+        Some(Self { changes: records.changes?, revisions })
+    }
+}
+
+impl TenantEntry {
+    fn has_data(&self) -> bool {
+        let has_named_jobs = self.named_jobs.as_ref().is_some_and(|named_jobs| !named_jobs.revisions.is_empty());
+        !self.streams.is_empty() || self.catalog.revision > 0 || has_named_jobs
+    }
 }
 
 /// The newest file of each subject. Its contents are `None` if they are unreadable or were not needed.
@@ -92,11 +116,10 @@ impl Contents {
         Ok(Self { listing, jobs, tenants })
     }
 
-    /// Returns whether the cluster had tenants, streams, a catalog or unfinished jobs, which its owner may want back.
+    /// Returns whether the cluster had tenants, streams, a catalog, named or unfinished jobs, which its owner may want back.
     pub(super) fn is_in_use(&self) -> bool {
         let has_data = |(tenant, (_, entry)): (&TenantId, &(Name, Option<TenantEntry>))| {
-            *tenant != TenantId::default_tenant()
-                || entry.as_ref().is_none_or(|entry| !entry.streams.is_empty() || entry.catalog.revision > 0)
+            *tenant != TenantId::default_tenant() || entry.as_ref().is_none_or(TenantEntry::has_data)
         };
         self.tenants.iter().any(has_data) || self.jobs.values().any(|(name, _)| matches!(name.kind, Kind::Job(_)))
     }
@@ -104,6 +127,19 @@ impl Contents {
     /// Returns a revision that the state had reached when the ledger was written.
     pub(super) fn revision(&self) -> u64 {
         self.tenants.values().filter_map(|(_, entry)| Some(entry.as_ref()?.revision)).max().unwrap_or_default()
+    }
+
+    /// Returns the named jobs of the state's tenants, where the ledger has newer ones.
+    pub(super) fn newer_named_jobs(&self, state: &MetadataState) -> Vec<(&TenantId, &NamedJobsEntry)> {
+        let mut newer = Vec::new();
+        for (tenant, (_, entry)) in &self.tenants {
+            let Some(stored) = entry.as_ref().and_then(|entry| entry.named_jobs.as_ref()) else { continue };
+            let own = state.tenant(tenant).and_then(|record| record.named_jobs.changes);
+            if Some(stored.changes) > own && state.knows_tenant(tenant) && !self.has_namesake(state, tenant) {
+                newer.push((tenant, stored));
+            }
+        }
+        newer
     }
 
     /// Returns whether the ledger's tenant of this name is another one than the state's: the name was used again.

@@ -62,6 +62,15 @@ impl LedgerProgress {
         let _ = self.status.subscribe().wait_for(|now| now.is_compared).await;
     }
 
+    /// Fails if the ledger may lack a decision from before the last [`Self::flush`].
+    pub(crate) fn check_up_to_date(&self) -> Result<(), Failure> {
+        let status = self.status.borrow();
+        if status.is_compared && status.fault.is_none() {
+            return Ok(());
+        }
+        Err(Failure::new(FailureKind::Storage, "the recovery records in shared storage are out of date"))
+    }
+
     /// Fails if the storage is another cluster's.
     pub(crate) fn check_not_foreign(&self) -> Result<(), Failure> {
         let status = self.status.borrow();

@@ -13,7 +13,7 @@ use millrace_types::{JobId, LeaderEpoch, TenantId};
 use serde::Serialize;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::contents::{Contents, FILES_AT_ONCE, Graphs, JobEntry, Newest, TenantEntry};
+use super::contents::{Contents, FILES_AT_ONCE, Graphs, JobEntry, NamedJobsEntry, Newest, TenantEntry};
 use super::names::{Kind, Name};
 use super::progress::LedgerProgress;
 use crate::storage_writes::StorageWrites;
@@ -88,7 +88,8 @@ impl Writer {
             let state = metadata.state();
             self.note_changes(&state);
             let pass = async {
-                // Tenants first, so that each job in the ledger can be told from one of its tenant's namesake.
+                // Tenants first, so that each job in the ledger has its declaration, and can be told from one of
+                // its tenant's namesake.
                 self.write_tenants(&state).await?;
                 self.write_jobs(&state).await?;
                 self.changed.clear();
@@ -244,6 +245,7 @@ impl Writer {
                 && (*tenant != TenantId::default_tenant() || known.revision == state.revision())
                 && known.streams == record.streams
                 && known.catalog.revision == record.catalog.revision
+                && known.named_jobs.as_ref().map(|named_jobs| named_jobs.changes) == record.named_jobs.changes
                 && known.bundles.iter().eq(state.bundles(tenant))
         };
         if self.tenants.get(tenant).and_then(|(_, known)| known.as_ref()).is_some_and(is_current) {
@@ -257,6 +259,7 @@ impl Writer {
             bundles: state.bundles(tenant).cloned().collect(),
             revision: state.revision(),
             catalog: record.catalog.clone(),
+            named_jobs: NamedJobsEntry::of(&record.named_jobs),
         })
     }
 

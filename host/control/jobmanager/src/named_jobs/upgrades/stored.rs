@@ -9,7 +9,7 @@ use millrace_types::{JobId, TriggerId};
 use super::{UpgradeRequest, required_parallelism};
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
-use crate::job::declared_name::DeclaredName;
+use crate::job::declared_name::{DeclaredName, UPGRADES};
 use crate::job::operations::{Kind, Outcome};
 use crate::job::run_settings::{RECOVERY_PATH, RETENTION, with_overrides};
 use crate::job_master::inbox::PendingUpgrade;
@@ -215,9 +215,13 @@ impl TenantNamedJobs {
         Ok(())
     }
 
+    async fn upgrades(&self) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
+        self.declaration_store().summaries(|name| name.owner() == UPGRADES).await
+    }
+
     /// Refuses a job whose state another one has or is about to get. Both would write the same output.
     async fn check_not_replaced(&self, job: JobId) -> Result<(), DispatcherError> {
-        for (_, Declaration { current, change, upgrade, .. }) in self.declaration_store().upgrades().await? {
+        for (_, Declaration { current, change, upgrade, .. }) in self.upgrades().await? {
             let heir = current.map(|run| run.job).filter(|heir| *heir != job && self.dispatcher().job(*heir).is_ok());
             let why = match (change, heir) {
                 _ if upgrade.is_none_or(|upgrade| !upgrade.jobs.contains(&job)) => continue,
@@ -263,11 +267,12 @@ impl TenantNamedJobs {
 
     /// Deletes the declarations of upgrades whose ended jobs the cluster has forgotten.
     pub(crate) async fn forget_upgrades(&self) -> Result<(), DispatcherError> {
-        for (name, Declaration { current, change, upgrade, .. }) in self.declaration_store().upgrades().await? {
+        for (name, _) in self.upgrades().await? {
+            let (revision, Declaration { current, change, upgrade, .. }) = self.declaration_store().read(&name).await?;
             let heir = current.map(|run| run.job).filter(|heir| DeclaredName::of_upgrade(*heir) != name);
             let Some(upgrade) = upgrade.filter(|_| change.is_none()) else { continue };
             if upgrade.jobs.iter().all(|job| Some(*job) == heir || self.dispatcher().job(*job).is_err()) {
-                self.remove_declaration(&name).await?;
+                self.remove_declaration(&name, revision).await?;
             }
         }
         Ok(())
