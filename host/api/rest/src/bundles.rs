@@ -97,7 +97,7 @@ async fn upload(
     };
 
     let quota = tenant.quotas().quota(Quota::Uploads);
-    let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
+    let upload = state.uploads.receive(tenant.tenant(), tenant.mandate(), quota, form).await?;
     let (id, mut warnings) = tenant.upload_bundle_with(upload.content, binding).await?;
     audit.name("bundle", [&id]);
 

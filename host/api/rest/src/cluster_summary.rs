@@ -53,7 +53,7 @@ async fn summary(State(state): State<RestState>) -> Result<Json<ClusterSummary>,
         // Checkpoints and heartbeats need this thread too.
         tokio::task::consume_budget().await;
 
-        let named_jobs = Scoped::new(&state.services.named_jobs, &tenant);
+        let named_jobs = Scoped::read_only(&state.services.named_jobs, &tenant);
         suspects.extend(suspects_of(&state, &named_jobs, &stats).await);
 
         let jobs = named_jobs.dispatcher().job_records().iter().filter(|job| !job.status.is_terminal()).count();
@@ -137,7 +137,7 @@ async fn confirm(
     Suspect { tenant, name, .. }: Suspect,
     stats: &ClusterStats,
 ) -> Result<Option<TenantDeployment>, RestError> {
-    let named_jobs: TenantNamedJobs = Scoped::new(&state.services.named_jobs, &tenant);
+    let named_jobs: TenantNamedJobs = Scoped::read_only(&state.services.named_jobs, &tenant);
     let declaration = match named_jobs.deployment(&name).await {
         Ok(declaration) => declaration,
         Err(DispatcherError::NotFound(_)) => return Ok(None),

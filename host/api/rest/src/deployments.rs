@@ -115,7 +115,7 @@ async fn code(
         return Err(RestError::not_found(format!("The upload of version {number} of {} was deleted", name.name)));
     }
 
-    let _share = state.limits.code_readers.take(dispatcher.tenant(), 1).await?;
+    let _share = state.limits.code_readers.take(dispatcher.tenant(), dispatcher.mandate(), 1).await?;
     Ok(Json(dispatcher.code_of(upload).await?))
 }
 

@@ -46,7 +46,7 @@ async fn list(
     let job: JobId = path_parameter("jobid", &id)?;
     let from = query.from.map_or(Ok(0), |text| query_parameter("from", &text))?;
     let limit = query.limit.map_or(Ok(RECORDS_MAX), |text| query_parameter("limit", &text))?;
-    let _share = state.limits.failed_records.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.failed_records.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(Json(tenant.failed_records(job, from, limit.min(RECORDS_MAX)).await?))
 }
 
@@ -68,7 +68,7 @@ async fn capture(
 ) -> Result<Download, RestError> {
     let job: JobId = path_parameter("jobid", &id)?;
     let has_component = query.component.map_or(Ok(true), |text| query_parameter("component", &text))?;
-    let share = state.limits.failed_records.take(tenant.tenant(), 1).await?;
+    let share = state.limits.failed_records.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let parts =
         tenant.capture(job, &query.record.unwrap_or_default(), has_component).await?.into_iter().map(move |part| {
             let _held = &share;

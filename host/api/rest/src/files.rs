@@ -82,7 +82,7 @@ async fn read(
     Path(path): Path<String>,
     Query(ListQuery { recursive, hidden, after }): Query<ListQuery>,
 ) -> Result<FileOrList, RestError> {
-    let share = state.limits.file_transfers.take(tenant.tenant(), 1).await?;
+    let share = state.limits.file_transfers.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(FileOrList(match tenant.open_path(&path, ListOptions { recursive, hidden, after }).await? {
         OpenedPath::File(file) => Download::new(file, path.rsplit('/').next().unwrap_or_default(), &headers, share)?.0,
         OpenedPath::Folder(listing) => {
@@ -99,7 +99,7 @@ async fn write(
     Path(path): Path<String>,
     mut body: Payload,
 ) -> Result<Json<FileInfo>, RestError> {
-    let _share = state.limits.file_transfers.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.file_transfers.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let mut upload = tenant.begin_upload(&path, body.length).await?;
     while let Some(chunk) = body.chunk().await? {
         upload.write(&chunk).await?;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use millrace_jobmanager::{DispatcherError, within_mandate};
+use millrace_jobmanager::{DispatcherError, Mandate};
 use millrace_types::TenantId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -158,17 +158,18 @@ impl Limit {
     }
 
     /// Waits up to [`WAIT_MAX`] for an amount.
-    pub(crate) async fn take(&self, tenant: &TenantId, amount: usize) -> Result<Share, RestError> {
-        self.take_within(tenant, amount, WAIT_MAX).await
+    pub(crate) async fn take(&self, tenant: &TenantId, mandate: &Mandate, amount: usize) -> Result<Share, RestError> {
+        self.take_within(tenant, mandate, amount, WAIT_MAX).await
     }
 
     pub(crate) async fn take_within(
         &self,
         tenant: &TenantId,
+        mandate: &Mandate,
         amount: usize,
         wait: Duration,
     ) -> Result<Share, RestError> {
-        within_mandate(self.queue_for(tenant, amount, wait)).await.map_err(DispatcherError::from)?
+        mandate.unless_revoked(self.queue_for(tenant, amount, wait)).await.map_err(DispatcherError::from)?
     }
 
     async fn queue_for(&self, tenant: &TenantId, amount: usize, wait: Duration) -> Result<Share, RestError> {
@@ -206,8 +207,9 @@ mod tests {
     async fn a_tenant_at_its_limit_does_not_keep_out_another() {
         let limit = Limit::new("things", 2, 3);
         let [greedy, other, third] = ["greedy", "other", "third"].map(|name| TenantId::new(name).unwrap());
-        let held = limit.take(&greedy, 7).await.unwrap();
-        let (waiting, served) = tokio::join!(limit.take(&greedy, 1), limit.take(&other, 1));
+        let held = limit.take(&greedy, &Mandate::CLUSTER, 7).await.unwrap();
+        let (waiting, served) =
+            tokio::join!(limit.take(&greedy, &Mandate::CLUSTER, 1), limit.take(&other, &Mandate::CLUSTER, 1));
         assert!(format!("{waiting:?}").contains("2 things, which is the limit of a tenant"), "{waiting:?}");
         assert!(served.is_ok());
         assert!(format!("{:?}", limit.try_take(&third, 1)).contains("3 things, which is the limit of the cluster"));

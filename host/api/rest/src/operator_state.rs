@@ -74,7 +74,7 @@ async fn of_job(
     Path(id): Path<String>,
     Query(query): Query<StateQuery>,
 ) -> Report {
-    let share = state.limits.inspections.take(tenant.tenant(), 1).await?;
+    let share = state.limits.inspections.take(tenant.tenant(), tenant.mandate(), 1).await?;
     report(tenant.inspect_job(path_parameter("jobid", &id)?, query.operator.as_deref()).await?, query, share).await
 }
 
@@ -84,7 +84,7 @@ async fn of_savepoint(
     Path(id): Path<String>,
     Query(query): Query<StateQuery>,
 ) -> Report {
-    let share = state.limits.inspections.take(tenant.tenant(), 1).await?;
+    let share = state.limits.inspections.take(tenant.tenant(), tenant.mandate(), 1).await?;
     report(tenant.inspect_savepoint(&id, query.operator.as_deref()).await?, query, share).await
 }
 
@@ -94,7 +94,7 @@ async fn export_of_job(
     Path(id): Path<String>,
     Query(query): Query<ExportQuery>,
 ) -> Result<Download, RestError> {
-    let share = state.limits.inspections.take(tenant.tenant(), 1).await?;
+    let share = state.limits.inspections.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(export(tenant.inspect_job(path_parameter("jobid", &id)?, Some(&query.operator)).await?, share))
 }
 
@@ -104,7 +104,7 @@ async fn export_of_savepoint(
     Path(id): Path<String>,
     Query(query): Query<ExportQuery>,
 ) -> Result<Download, RestError> {
-    let share = state.limits.inspections.take(tenant.tenant(), 1).await?;
+    let share = state.limits.inspections.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(export(tenant.inspect_savepoint(&id, Some(&query.operator)).await?, share))
 }
 

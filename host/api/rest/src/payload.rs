@@ -17,6 +17,7 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
+use millrace_jobmanager::Mandate;
 use millrace_types::{TenantId, format_bytes};
 use schemars::json_schema;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -211,6 +212,7 @@ impl Payload {
         mut self,
         memory: &Limit,
         tenant: &TenantId,
+        mandate: &Mandate,
     ) -> Result<(Vec<u8>, Option<Share>), RestError> {
         let most = usize::try_from(self.length.unwrap_or(self.limit.0)).unwrap_or(usize::MAX);
         let (mut bytes, mut share) = (Vec::with_capacity(most.min(UNCOUNTED_BYTES) + 1), None);
@@ -218,7 +220,7 @@ impl Payload {
             while let Some(chunk) = self.chunk().await? {
                 // All at once: requests that each hold a part could wait for each other.
                 if share.is_none() && bytes.len() + chunk.len() > UNCOUNTED_BYTES {
-                    share = Some(memory.take(tenant, most).await?);
+                    share = Some(memory.take(tenant, mandate, most).await?);
                     bytes.reserve_exact(most + 1 - bytes.len());
                 }
                 bytes.extend_from_slice(&chunk);

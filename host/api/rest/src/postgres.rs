@@ -161,10 +161,12 @@ impl Connection {
 
     /// Does what `POST /sql/postgres` does for an authorized caller.
     async fn answer_here(&self, state: &RestState, by: Principal, request: &calls::Request) -> Result<Bytes, Error> {
+        let work = state.services.mandates().begin(&by.tenant);
+        let mandate = work.mandate();
         let answer = async {
             check_rate(&state.services, &by)?;
-            let _share = state.limits.queries.take(&by.tenant, 1).await?;
-            Ok(Scoped::new(&state.services.statements, &by.tenant).answer_postgres(request).await?)
+            let _share = state.limits.queries.take(&by.tenant, &mandate, 1).await?;
+            Ok(Scoped::new(&state.services.statements, &by.tenant, &mandate).answer_postgres(request).await?)
         };
         let outcome = tokio::select! {
             biased;

@@ -13,7 +13,9 @@ use std::fmt::Write as _;
 use aide::axum::ApiRouter;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher, TenantQuotas};
+use millrace_jobmanager::{
+    ClusterStats, JobInfo, Mandate, TenantAccounting, TenantAlerts, TenantDispatcher, TenantQuotas,
+};
 use millrace_rest_api::ProcessHealth;
 use millrace_types::{Failure, JobStatus, Quota, Role, TaskManagerId, TenantId};
 
@@ -141,7 +143,7 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     exposition.add(
         "jobmanager",
         &here,
-        &of_process(&state.services.dispatcher.as_tenant(principal.tenant.clone()).metrics()),
+        &of_process(&state.services.dispatcher.as_tenant(principal.tenant.clone(), &Mandate::READ_ONLY).metrics()),
     );
     for (member, health) in crate::group::health_of_members(&state.services.group()).await {
         exposition.add("jobmanager_member", &here.with("member", &member.to_string()), &metrics_of_health(&health));
@@ -162,8 +164,9 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     let tenants: Vec<TenantId> =
         if gets_all { state.services.tenants.all().into_keys().collect() } else { vec![principal.tenant] };
     let mut running = Vec::new();
-    for tenant in tenants.iter().cloned().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
-        let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
+    for tenant in tenants.iter().cloned().map(|tenant| state.services.dispatcher.as_tenant(tenant, &Mandate::READ_ONLY))
+    {
+        let alerts = TenantAlerts::read_only(&state.services.alerting, tenant.tenant());
         for job in without_replaced(tenant.jobs()) {
             add_job(&mut exposition, &here, &tenant, &alerts, &job, &stats);
             running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
@@ -176,10 +179,10 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         tokio::task::consume_budget().await;
 
         let labels = here.with("tenant", tenant.as_str());
-        let accounting = TenantAccounting::new(&state.services.accounting, &tenant);
+        let accounting = TenantAccounting::read_only(&state.services.accounting, &tenant);
         add_usage(&mut exposition, &labels, usage::metrics(&accounting.usage()), omits_unused);
 
-        let quotas = TenantQuotas::new(&state.services.quotas, &tenant);
+        let quotas = TenantQuotas::read_only(&state.services.quotas, &tenant);
         let used = accounting.quota_use_of(&stats);
         add_quotas(&mut exposition, &labels, |quota| quotas.quota(quota), &used, omits_unused);
     }

@@ -44,7 +44,7 @@ async fn install(
     Query(query): Query<InstallQuery>,
     form: Form,
 ) -> Result<Json<RuntimeInfo>, RestError> {
-    let upload = state.uploads.receive(tenant.tenant(), None, form).await?;
+    let upload = state.uploads.receive(tenant.tenant(), tenant.mandate(), None, form).await?;
     if !upload.content.attached.is_empty() {
         return Err(RestError::bad_request("The upload has several files: send only the runtime's component"));
     }

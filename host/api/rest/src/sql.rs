@@ -33,8 +33,8 @@ impl FromRequestParts<RestState> for QueryShare {
     type Rejection = RestError;
 
     async fn from_request_parts(parts: &mut Parts, state: &RestState) -> Result<Self, RestError> {
-        let Caller(caller) = Caller::from_request_parts(parts, state).await?;
-        Ok(Self { _share: state.limits.queries.take(&caller.tenant, 1).await? })
+        let Tenant(tenant) = Tenant::<TenantStatements>::from_request_parts(parts, state).await?;
+        Ok(Self { _share: state.limits.queries.take(tenant.tenant(), tenant.mandate(), 1).await? })
     }
 }
 
@@ -53,7 +53,7 @@ async fn check(
     Caller(caller): Caller,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlDescription>, RestError> {
-    let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.statements.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(Json(Box::pin(tenant.check_sql(&request, caller.role)).await?))
 }
 
@@ -66,7 +66,7 @@ async fn run(
 ) -> Result<Json<SqlStarted>, RestError> {
     let job = request.jobid.as_deref().map(str::parse::<JobId>).transpose();
     let job = job.map_err(|_| RestError::bad_request("jobid must have 32 hexadecimal digits"))?;
-    let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.statements.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let started = Box::pin(tenant.run_sql(&request, job)).await?;
     if let Some(job) = &started.jobid {
         audit.name("job", [job]);
@@ -80,7 +80,7 @@ async fn query(
     Tenant(tenant): Tenant<TenantStatements>,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlResult>, RestError> {
-    let _share = state.limits.queries.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.queries.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let SqlStarted { description, rows, warnings, .. } = Box::pin(tenant.query_sql(&request)).await?;
     let answer = description.rows.iter().map(to_raw_value);
     let rows = rows.into_iter().flatten().map(RawValue::from_string).chain(answer).map(|row| row.map(JsonText));

@@ -42,7 +42,7 @@ fn info(tenant: &TenantDispatcher, stored: StoredSavepoint) -> SavepointInfo {
 
 /// `GET /savepoints`.
 async fn list(State(state): State<RestState>, Tenant(tenant): Tenant) -> Result<Json<SavepointList>, RestError> {
-    let _share = state.limits.savepoint_lists.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.savepoint_lists.take(tenant.tenant(), tenant.mandate(), 1).await?;
     Ok(Json(SavepointList {
         savepoints: tenant.savepoints().await?.into_iter().map(|stored| info(&tenant, stored)).collect(),
     }))
@@ -56,7 +56,7 @@ async fn upload(
     body: Payload,
 ) -> Result<Json<SavepointInfo>, RestError> {
     let body = body.at_most(tenant.archive_bytes_max(), "ask an admin to raise rest.savepoint-archive.size-max")?;
-    let _share = state.limits.archives.take(tenant.tenant(), 1).await?;
+    let _share = state.limits.archives.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let length = body.length;
     let chunks = futures::stream::try_unfold(body, |mut body| async move {
         Ok::<_, RestError>(body.chunk().await?.map(|chunk| (chunk, body)))
@@ -72,7 +72,7 @@ async fn download(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
 ) -> Result<Download, RestError> {
-    let share = state.limits.archives.take(tenant.tenant(), 1).await?;
+    let share = state.limits.archives.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let mut download =
         Download::new(tenant.pack_savepoint(&id).await?, &format!("{id}.zip"), &HeaderMap::new(), share)?;
     download.0.headers_mut().remove(axum::http::header::ACCEPT_RANGES);

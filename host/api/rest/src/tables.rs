@@ -138,7 +138,7 @@ async fn read(
     if raw.unwrap_or_default().split('&').filter(|part| part.starts_with("key=")).count() > 1 {
         return Err(RestError::bad_request("to look up several keys, write keys=[[\"a\"],[\"b\"]]".to_owned()));
     }
-    let share = state.limits.table_readers.take(tenant.tenant(), 1).await?;
+    let share = state.limits.table_readers.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let snapshot = tenant.snapshot(&name).await?;
     let keys = query.entry_keys(&snapshot)?;
     let changes = TableChanges::new(None, snapshot, keys);
@@ -152,7 +152,7 @@ async fn differences(
     Tenant(tenant): Tenant<TenantTables>,
     Path(name): Path<String>,
 ) -> Result<Rows, RestError> {
-    let share = state.limits.table_readers.take(tenant.tenant(), 1).await?;
+    let share = state.limits.table_readers.take(tenant.tenant(), tenant.mandate(), 1).await?;
     let [current, next] = tenant.snapshots_of_change(&name).await?;
     Reader { changes: TableChanges::new(Some(current), next, None), form: Form::Changes, _share: share }.respond().await
 }

@@ -19,8 +19,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{
-    AccessControl, Client, DispatcherError, Principal, Scoped, Services, TenantDispatcher, TenantMirrors,
-    check_mandate, now, within_mandate,
+    AccessControl, Client, DispatcherError, Mandate, Principal, Scoped, Services, TenantDispatcher, TenantMirrors, now,
 };
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
@@ -122,7 +121,9 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     let Some(by) = by else { return answer };
     if let Some(OverQuota(reason)) = answer.extensions().get() {
         let subject = alert_subject(uri.path(), answer.headers());
-        Scoped::new(&state.services.alerting, &by.tenant).report_refusal(subject, reason.clone()).await;
+        Scoped::new(&state.services.alerting, &by.tenant, &Mandate::CLUSTER)
+            .report_refusal(subject, reason.clone())
+            .await;
     }
     let answer = holding(answer, in_progress);
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
@@ -130,19 +131,23 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
 }
 
 /// Runs a handler under the caller's mandate, so that it acts only while that caller still has access.
-async fn serve(state: &RestState, by: Principal, token: Option<String>, request: Request, next: Next) -> Response {
+async fn serve(state: &RestState, by: Principal, token: Option<String>, mut request: Request, next: Next) -> Response {
+    let work = state.services.mandates().begin(&by.tenant);
+    let mandate = work.mandate();
+    request.extensions_mut().insert(mandate.clone());
+
     let can_be_dropped = changes_nothing(request.method(), request.uri().path());
     let client = client_of(&request);
     let handling = Box::pin(client.serve(async {
         if can_be_dropped {
-            return within_mandate(next.run(request)).await;
+            return mandate.unless_revoked(next.run(request)).await;
         }
-        check_mandate()?;
+        mandate.check()?;
         Ok(next.run(request).await)
     }));
 
     let revoked = loses_access(state.clone(), by.clone(), token.clone());
-    match state.services.mandates().run(&by.tenant, revoked, handling).await {
+    match work.run(revoked, handling).await {
         Ok(answer) => answer,
         Err(ended) => {
             let refusal = viewer(state, token.as_deref()).await.err();
@@ -338,6 +343,19 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
+/// The mandate of a request, for the services that act across tenants.
+pub(crate) struct Mandated(pub(crate) Mandate);
+
+impl OperationInput for Mandated {}
+
+impl<S: Send + Sync> FromRequestParts<S> for Mandated {
+    type Rejection = RestError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, RestError> {
+        parts.extensions.get().cloned().map(Self).ok_or_else(missing_auth_layer)
+    }
+}
+
 /// One service, restricted to the tenant that the caller acts for. A handler names the handle that it needs, as in
 /// `Tenant<TenantTables>`; the default is the Dispatcher.
 pub(crate) struct Tenant<H = TenantDispatcher>(pub(crate) H);
@@ -349,32 +367,33 @@ impl<H: TenantHandle> FromRequestParts<RestState> for Tenant<H> {
 
     async fn from_request_parts(parts: &mut Parts, state: &RestState) -> Result<Self, RestError> {
         let Caller(principal) = Caller::from_request_parts(parts, state).await?;
-        Ok(Self(H::of(&state.services, &principal.tenant)))
+        let Mandated(mandate) = Mandated::from_request_parts(parts, state).await?;
+        Ok(Self(H::of(&state.services, &principal.tenant, &mandate)))
     }
 }
 
 /// A handle that [`Tenant`] can extract.
 pub(crate) trait TenantHandle {
-    fn of(services: &Services, tenant: &TenantId) -> Self;
+    fn of(services: &Services, tenant: &TenantId, mandate: &Mandate) -> Self;
 }
 
 impl TenantHandle for TenantDispatcher {
-    fn of(services: &Services, tenant: &TenantId) -> Self {
-        services.dispatcher.as_tenant(tenant.clone())
+    fn of(services: &Services, tenant: &TenantId, mandate: &Mandate) -> Self {
+        services.dispatcher.as_tenant(tenant.clone(), mandate)
     }
 }
 
 impl TenantHandle for TenantMirrors {
-    fn of(services: &Services, tenant: &TenantId) -> Self {
-        Self::new(Scoped::new(&services.named_jobs, tenant))
+    fn of(services: &Services, tenant: &TenantId, mandate: &Mandate) -> Self {
+        Self::new(Scoped::new(&services.named_jobs, tenant, mandate))
     }
 }
 
 macro_rules! tenant_handles {
     ($($handle:ident => $service:ident,)*) => {$(
         impl TenantHandle for millrace_jobmanager::$handle {
-            fn of(services: &Services, tenant: &TenantId) -> Self {
-                Scoped::new(&services.$service, tenant)
+            fn of(services: &Services, tenant: &TenantId, mandate: &Mandate) -> Self {
+                Scoped::new(&services.$service, tenant, mandate)
             }
         }
     )*};

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use millrace_jobmanager::{BundleUpload, DispatcherError, MemoryBudget, Purpose, Reservation, within_mandate};
+use millrace_jobmanager::{BundleUpload, DispatcherError, Mandate, MemoryBudget, Purpose, Reservation};
 use millrace_storage::{BundleLimits, unpacked_bytes};
 use millrace_types::{Quota, TenantId};
 use tokio::fs::File;
@@ -86,6 +86,7 @@ pub(crate) struct Upload {
 /// An upload counts against the limits until this is dropped.
 pub(crate) struct UploadPermit {
     counted: OfTenant,
+    mandate: Mandate,
     _place: OwnedSemaphorePermit,
     _turn: Share,
     memory_bytes: u64,
@@ -128,8 +129,14 @@ impl Uploads {
     }
 
     /// Receives a form with a bundle and its files. The quota limits the number of the tenant's uploads in progress.
-    pub(crate) async fn receive(&self, tenant: &TenantId, quota: Option<u64>, form: Form) -> Result<Upload, RestError> {
-        let (parts, permit) = self.receive_parts(tenant, quota, form).await?;
+    pub(crate) async fn receive(
+        &self,
+        tenant: &TenantId,
+        mandate: &Mandate,
+        quota: Option<u64>,
+        form: Form,
+    ) -> Result<Upload, RestError> {
+        let (parts, permit) = self.receive_parts(tenant, mandate, quota, form).await?;
         let (content, warning) = interpret(parts)?;
         Ok(Upload { content, warning, _permit: permit })
     }
@@ -138,6 +145,7 @@ impl Uploads {
     pub(crate) async fn receive_parts(
         &self,
         tenant: &TenantId,
+        mandate: &Mandate,
         quota: Option<u64>,
         form: Form,
     ) -> Result<(Vec<Part>, UploadPermit), RestError> {
@@ -151,8 +159,15 @@ impl Uploads {
         };
 
         let (file, length, mut parts) = self.write(form).await?;
-        let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
-        let mut permit = UploadPermit { counted, _place: place, _turn: turn, memory_bytes: 0, memory: None };
+        let turn = self.turns.take_within(tenant, mandate, 1, TURN_TIMEOUT).await?;
+        let mut permit = UploadPermit {
+            counted,
+            mandate: mandate.clone(),
+            _place: place,
+            _turn: turn,
+            memory_bytes: 0,
+            memory: None,
+        };
 
         let ranges = parts.iter().map(|part| part.range.clone()).collect();
         let (file, unpacked) = unpacked_size(file, ranges).await.map_err(|error| self.storage_error(&error))?;
@@ -179,7 +194,8 @@ impl Uploads {
         permit.memory_bytes += more_bytes;
 
         let OfTenant(_, tenant) = &permit.counted;
-        let reserved = within_mandate(self.memory.reserve(tenant, self.purpose, permit.memory_bytes)).await;
+        let reserved =
+            permit.mandate.unless_revoked(self.memory.reserve(tenant, self.purpose, permit.memory_bytes)).await;
         permit.memory = Some(reserved.map_err(DispatcherError::from)?.map_err(DispatcherError::from)?);
         Ok(())
     }
@@ -291,7 +307,7 @@ mod tests {
     }
 
     async fn receive(uploads: &Uploads, form: Form) -> Result<Upload, RestError> {
-        uploads.receive(&TenantId::default_tenant(), None, form).await
+        uploads.receive(&TenantId::default_tenant(), &Mandate::CLUSTER, None, form).await
     }
 
     fn refused(outcome: Result<Upload, RestError>) -> (StatusCode, String) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{Principal, Services, TenantAccounting, TenantQuotas, now};
+use millrace_jobmanager::{Mandate, Principal, Services, TenantAccounting, TenantQuotas, now};
 use millrace_metadata_core::{self as metadata, UsageByName};
 use millrace_rest_api::{
     ClusterUsage, DailyUsage, DayUsage, Empty, JobUsage, MonthUsage, NameUsage, QuotaList, QuotaUse, TenantUsage,
@@ -21,7 +21,7 @@ use crate::openapi::{delete, get};
 use crate::paging::PageQuery;
 use crate::path::{Path, Query};
 use crate::state::RestState;
-use crate::tenant::{ADMIN, Caller, Tenant, VIEWER};
+use crate::tenant::{ADMIN, Caller, Mandated, Tenant, VIEWER};
 
 /// KiB-milliseconds in a GiB-hour.
 const KIB_MS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600_000.0;
@@ -109,7 +109,7 @@ fn described(tenant: &TenantId, usage: &metadata::TenantUsage, mut names: BTreeM
 fn of_tenant(services: &Services, tenant: Listed) -> TenantUsage {
     match tenant {
         Listed::Live(name, record) => {
-            let jobs = services.dispatcher.as_tenant(name.clone()).job_records();
+            let jobs = services.dispatcher.as_tenant(name.clone(), &Mandate::READ_ONLY).job_records();
             let names = jobs.iter().map(|job| (job.submission.id, job.submission.name.clone()));
             described(&name, &record.usage, names.collect())
         }
@@ -221,8 +221,12 @@ async fn days_table(
 }
 
 /// `DELETE /tenants/:tenant/usage`.
-async fn forget(State(state): State<RestState>, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
-    state.services.tenants.forget_usage(tenant_of(&name)?).await?;
+async fn forget(
+    State(state): State<RestState>,
+    Mandated(mandate): Mandated,
+    Path(name): Path<String>,
+) -> Result<Json<Empty>, RestError> {
+    state.services.tenants.forget_usage(&mandate, tenant_of(&name)?).await?;
     Ok(Json(Empty {}))
 }
 

@@ -73,7 +73,7 @@ impl<const HAS_INPUT: bool> VersionForm<HAS_INPUT> {
     pub(crate) async fn receive(self, state: &RestState, tenant: &TenantDispatcher) -> Result<SentVersion, RestError> {
         let quota = tenant.quotas().quota(Quota::Uploads);
         let uploads = if HAS_INPUT { &state.test_uploads } else { &state.uploads };
-        let (parts, mut permit) = uploads.receive_parts(tenant.tenant(), quota, self.0).await?;
+        let (parts, mut permit) = uploads.receive_parts(tenant.tenant(), tenant.mandate(), quota, self.0).await?;
 
         let mut fields = Fields::default();
         let mut inputs = Vec::new();

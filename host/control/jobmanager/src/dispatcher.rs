@@ -44,6 +44,7 @@ use millrace_types::{JobId, JobStatus, TaskManagerId, TenantId};
 use crate::dispatcher::services::JobServices;
 use crate::error::DispatcherError;
 use crate::job::views::live_tasks;
+use crate::mandates::Mandate;
 use crate::scoped::Scoped;
 use crate::tables::catalogs::TenantCatalog;
 use crate::tenancy::quotas::TenantQuotas;
@@ -72,6 +73,7 @@ pub struct Dispatcher {
 pub struct TenantDispatcher {
     services: Arc<JobServices>,
     tenant: TenantId,
+    mandate: Mandate,
 }
 
 impl Dispatcher {
@@ -79,9 +81,9 @@ impl Dispatcher {
         Self { services }
     }
 
-    /// Returns the Dispatcher for one tenant.
-    pub fn as_tenant(&self, tenant: TenantId) -> TenantDispatcher {
-        TenantDispatcher { services: self.services.clone(), tenant }
+    /// Returns the Dispatcher for one tenant. The handle writes only while the mandate holds.
+    pub fn as_tenant(&self, tenant: TenantId, mandate: &Mandate) -> TenantDispatcher {
+        TenantDispatcher { services: self.services.clone(), tenant, mandate: mandate.clone() }
     }
 
     /// Returns whether no other JobManager can lead at this moment.
@@ -134,9 +136,13 @@ impl TenantDispatcher {
         &self.tenant
     }
 
+    pub fn mandate(&self) -> &Mandate {
+        &self.mandate
+    }
+
     /// Returns the quotas and grants under which the tenant's jobs run.
     pub fn quotas(&self) -> TenantQuotas {
-        Scoped::new(&self.services.quotas, &self.tenant)
+        Scoped::new(&self.services.quotas, &self.tenant, &self.mandate)
     }
 
     /// Returns what the tenant's connectors may access.
@@ -145,7 +151,7 @@ impl TenantDispatcher {
     }
 
     fn catalog(&self) -> TenantCatalog {
-        Scoped::new(&self.services.catalogs, &self.tenant)
+        Scoped::new(&self.services.catalogs, &self.tenant, &self.mandate)
     }
 
     /// Returns the cluster's counts, with the jobs of this tenant alone.

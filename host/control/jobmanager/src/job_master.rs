@@ -31,6 +31,7 @@ use crate::job::archive;
 use crate::job::operations::Operations;
 use crate::job::results::{Acknowledgement, Results};
 use crate::job::views::{root_failure, task_manager_of};
+use crate::mandates::Mandate;
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::records::Records;
 use crate::shell::Driven;
@@ -178,7 +179,7 @@ impl JobMaster {
                 let records = self.records.clone();
                 tokio::spawn(async move {
                     let command = MetadataCommand::RecordTakeover { tenant, job, takeover };
-                    if let Err(error) = records.write(command).await {
+                    if let Err(error) = records.write(&Mandate::CLUSTER, command).await {
                         tracing::warn!(%job, %error, "the job's takeover could not be recorded");
                     }
                 });
@@ -291,7 +292,7 @@ impl JobMaster {
 /// Records which attempt numbers are assigned.
 async fn persist_attempts(records: Records, spec: Arc<JobSpec>, write: WriteId, attempts: Vec<u32>) -> Input {
     let command = MetadataCommand::RecordAttempts { tenant: spec.tenant.clone(), job: spec.job, attempts };
-    match records.write(command).await {
+    match records.write(&Mandate::CLUSTER, command).await {
         Ok(_) => Input::MetadataWritten { write },
         Err(error) => {
             tracing::warn!(job = %spec.job, %error, "attempts could not be recorded; retrying");
@@ -321,7 +322,7 @@ async fn persist(records: Records, spec: Arc<JobSpec>, write: WriteId, status: J
                 details: Bytes::from(details),
             };
             // The details are informational. The job ends even if they are too large to store.
-            if let Err(error) = records.write(command).await {
+            if let Err(error) = records.write(&Mandate::CLUSTER, command).await {
                 tracing::warn!(job = %spec.job, %error, "the ended job's details could not be stored");
             }
         }

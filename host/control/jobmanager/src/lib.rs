@@ -75,7 +75,7 @@ pub use job::run_settings::{
 pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;
 pub use leadership::lead::Lead;
-pub use mandates::{Mandates, check_mandate, within_mandate};
+pub use mandates::{Mandate, Mandates, Work};
 pub use millrace_job_core::{
     AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions,
     SCHEDULER_OPTIONS, SchedulerOptions,

@@ -1,7 +1,8 @@
 //! Ties each request, and each change of a named job, to the right with which it began: its *mandate*.
 //!
 //! Work that changes something cannot be dropped halfway. It continues after its mandate has ended, but its writes fail as
-//! they would without a quorum. The metadata log, the declarations and every queue of requests call [`check_mandate`].
+//! they would without a quorum. Every write to the metadata log takes a [`Mandate`], and every tenant's handle carries one.
+//! A task that outlives its request needs a mandate of its own, since the request's ends with the request.
 //!
 //! Invariant: a tenant is removed only when none of its work runs, so no work reaches a later tenant of the same name.
 
@@ -10,21 +11,61 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use millrace_metadata::MetadataError;
+use millrace_storage::WriteCounter;
 use millrace_types::TenantId;
 use tokio::sync::watch;
 
 use crate::storage_writes::StorageWrites;
 
-tokio::task_local! {
-    static CURRENT: watch::Sender<Standing>;
-}
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Valid,
-    Ended,
+    Revoked,
     /// The work is removing its own tenant, and has to complete that.
     Exempt,
+    /// The work has returned, or only reads. A response that is still being sent may wait, but not write.
+    Finished,
+}
+
+/// The right to write; cheap to clone.
+#[derive(Clone)]
+pub struct Mandate(Right);
+
+#[derive(Clone)]
+enum Right {
+    Fixed(Standing),
+    OfWork(watch::Sender<Standing>),
+}
+
+impl Mandate {
+    /// For the cluster's own work, which no user has asked for. It never ends.
+    pub const CLUSTER: Self = Self(Right::Fixed(Standing::Valid));
+
+    /// For handles that only read.
+    pub const READ_ONLY: Self = Self(Right::Fixed(Standing::Finished));
+
+    /// Fails unless this mandate permits a write now.
+    pub fn check(&self) -> Result<(), MetadataError> {
+        let standing = match &self.0 {
+            Right::Fixed(standing) => *standing,
+            Right::OfWork(standing) => *standing.borrow(),
+        };
+        match standing {
+            Standing::Valid | Standing::Exempt => Ok(()),
+            Standing::Revoked | Standing::Finished => Err(MetadataError::Unauthorized),
+        }
+    }
+
+    /// Runs a wait that can safely be dropped, and gives it up when this mandate is revoked.
+    pub async fn unless_revoked<T>(&self, wait: impl Future<Output = T>) -> Result<T, MetadataError> {
+        let Right::OfWork(standing) = &self.0 else { return Ok(wait.await) };
+        let mut standing = standing.subscribe();
+        tokio::select! {
+            biased;
+            _ = standing.wait_for(|standing| *standing == Standing::Revoked) => Err(MetadataError::Unauthorized),
+            result = wait => Ok(result),
+        }
+    }
 }
 
 /// The mandates of one tenant.
@@ -49,37 +90,31 @@ impl Mandates {
         Self { tenants: Arc::default(), writes }
     }
 
-    /// Runs work for a tenant, which pays for its writes. Its mandate ends when `revoked` completes, or when the tenant's removal begins.
-    pub async fn run<T>(
-        &self,
-        tenant: &TenantId,
-        revoked: impl Future<Output = ()>,
-        work: impl Future<Output = T>,
-    ) -> T {
-        let mandate = Mandate::begin(self.holders_of(tenant));
-        let work = self.writes.of(tenant, None).count(work);
-        let mut work = pin!(CURRENT.scope(mandate.standing.clone(), work));
-
-        // The revocation is polled first, so the work never takes a step with a mandate that is known to have ended.
-        tokio::select! {
-            biased;
-            () = revoked => end(&mandate.standing),
-            result = &mut work => return result,
-        }
-        work.await
+    /// Begins work for a tenant. Its mandate is revoked when the tenant's removal begins.
+    pub fn begin(&self, tenant: &TenantId) -> Work {
+        let holders = self.holders_of(tenant);
+        let standing = watch::Sender::new(Standing::Valid);
+        holders.send_modify(|holders| {
+            if holders.removals > 0 {
+                revoke(&standing);
+            }
+            holders.running.push(standing.clone());
+        });
+        Work { holders, standing, writes: self.writes.of(tenant, None) }
     }
 
-    /// Ends the mandates of a tenant's work, and of all work that begins while the result exists.
-    pub(crate) fn begin_removal(&self, tenant: &TenantId) -> Removal {
-        let own = CURRENT.try_with(Clone::clone).ok();
+    /// Revokes the mandates of a tenant's work, and of all work that begins while the result exists. The remover's own
+    /// mandate is spared.
+    pub(crate) fn begin_removal(&self, tenant: &TenantId, remover: &Mandate) -> Removal {
         let holders = self.holders_of(tenant);
         holders.send_modify(|holders| {
             holders.removals += 1;
             for standing in &holders.running {
-                if own.as_ref().is_some_and(|own| own.same_channel(standing) && *own.borrow() == Standing::Valid) {
+                let is_own = matches!(&remover.0, Right::OfWork(own) if own.same_channel(standing));
+                if is_own && remover.check().is_ok() {
                     standing.send_replace(Standing::Exempt);
                 }
-                end(standing);
+                revoke(standing);
             }
         });
         Removal(holders)
@@ -96,35 +131,47 @@ impl Mandates {
     }
 }
 
-fn end(standing: &watch::Sender<Standing>) {
+fn revoke(standing: &watch::Sender<Standing>) {
     standing.send_modify(|standing| {
         if *standing == Standing::Valid {
-            *standing = Standing::Ended;
+            *standing = Standing::Revoked;
         }
     });
 }
 
-/// Counts as running work of a tenant until it is dropped.
-struct Mandate {
+/// Counts as running work of a tenant. Its mandate ends when it is dropped.
+pub struct Work {
     holders: SharedHolders,
     standing: watch::Sender<Standing>,
+    writes: WriteCounter,
 }
 
-impl Mandate {
-    fn begin(holders: SharedHolders) -> Self {
-        let standing = watch::Sender::new(Standing::Valid);
-        holders.send_modify(|holders| {
-            if holders.removals > 0 {
-                end(&standing);
-            }
-            holders.running.push(standing.clone());
-        });
-        Self { holders, standing }
+impl Work {
+    pub fn mandate(&self) -> Mandate {
+        Mandate(Right::OfWork(self.standing.clone()))
+    }
+
+    /// Runs the work, and bills its writes to the tenant. Its mandate is revoked when `revoked` completes.
+    pub async fn run<T>(self, revoked: impl Future<Output = ()>, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(self.writes.clone().count(work));
+
+        // The revocation is polled first, so the work never takes a step with a mandate that is known to have ended.
+        tokio::select! {
+            biased;
+            () = revoked => revoke(&self.standing),
+            result = &mut work => return result,
+        }
+        work.await
     }
 }
 
-impl Drop for Mandate {
+impl Drop for Work {
     fn drop(&mut self) {
+        self.standing.send_modify(|standing| {
+            if *standing != Standing::Revoked {
+                *standing = Standing::Finished;
+            }
+        });
         self.holders.send_modify(|holders| holders.running.retain(|other| !other.same_channel(&self.standing)));
     }
 }
@@ -147,24 +194,6 @@ impl Drop for Removal {
     }
 }
 
-/// Fails if the calling work's mandate has ended. The cluster's own work needs none.
-pub fn check_mandate() -> Result<(), MetadataError> {
-    match CURRENT.try_with(|standing| *standing.borrow()) {
-        Ok(Standing::Ended) => Err(MetadataError::Unauthorized),
-        Ok(Standing::Valid | Standing::Exempt) | Err(_) => Ok(()),
-    }
-}
-
-/// Runs a wait that can safely be dropped, and gives it up when the calling work's mandate ends.
-pub async fn within_mandate<T>(wait: impl Future<Output = T>) -> Result<T, MetadataError> {
-    let Ok(mut standing) = CURRENT.try_with(watch::Sender::subscribe) else { return Ok(wait.await) };
-    tokio::select! {
-        biased;
-        _ = standing.wait_for(|standing| *standing == Standing::Ended) => Err(MetadataError::Unauthorized),
-        result = wait => Ok(result),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -183,14 +212,15 @@ mod tests {
     async fn work_that_wakes_together_with_its_revocation_writes_nothing() {
         let (revoke, revoked) = oneshot::channel::<()>();
         let (admit, admitted) = oneshot::channel::<()>();
-        let (mandates, acme) = (Mandates::default(), tenant("acme"));
-        let work = async {
-            check_mandate().unwrap();
+        let work = Mandates::default().begin(&tenant("acme"));
+        let mandate = work.mandate();
+        let writing = async {
+            mandate.check().unwrap();
             admitted.await.unwrap();
-            check_mandate()
+            mandate.check()
         };
 
-        let mut running = pin!(mandates.run(&acme, revoked.map(drop), work));
+        let mut running = pin!(work.run(revoked.map(drop), writing));
         assert!((&mut running).now_or_never().is_none());
         admit.send(()).unwrap();
         revoke.send(()).unwrap();
@@ -198,34 +228,51 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_removal_ends_and_awaits_only_the_work_of_its_tenant() {
-        let (mandates, acme, other) = (Mandates::default(), tenant("acme"), tenant("other"));
-        let mut waiting = pin!(mandates.run(&acme, pending(), within_mandate(pending::<()>())));
-        let mut unrelated = pin!(mandates.run(&other, pending(), within_mandate(pending::<()>())));
-        assert!((&mut waiting).now_or_never().is_none() && (&mut unrelated).now_or_never().is_none());
+    async fn a_task_that_outlives_its_request_can_wait_but_not_write() {
+        let (finish, finished) = oneshot::channel::<()>();
+        let work = Mandates::default().begin(&tenant("acme"));
+        let mandate = work.mandate();
+        let task = tokio::spawn(async move {
+            mandate.unless_revoked(finished).await.unwrap().unwrap();
+            mandate.check()
+        });
 
-        let removal = mandates.begin_removal(&acme);
+        work.run(pending(), async {}).await;
+        finish.send(()).unwrap();
+        assert!(task.await.unwrap().is_err());
+    }
+
+    #[tokio::test]
+    async fn a_removal_revokes_and_awaits_only_the_work_of_its_tenant() {
+        let mandates = Mandates::default();
+        let acme = tenant("acme");
+        let own = mandates.begin(&acme);
+        let unrelated = mandates.begin(&tenant("other"));
+
+        let removal = mandates.begin_removal(&acme, &Mandate::CLUSTER);
+        assert!(own.mandate().unless_revoked(pending::<()>()).await.is_err());
+        assert!(unrelated.mandate().check().is_ok());
         assert!(removal.idle().now_or_never().is_none());
-        assert!(waiting.await.is_err());
-        assert!(unrelated.now_or_never().is_none());
+        drop(own);
         removal.idle().await;
 
-        let write = async || mandates.run(&acme, pending(), async { check_mandate() }).await;
-        assert!(write().await.is_err());
+        assert!(mandates.begin(&acme).mandate().check().is_err());
         drop(removal);
-        assert!(write().await.is_ok());
+        assert!(mandates.begin(&acme).mandate().check().is_ok());
     }
 
     #[tokio::test]
     async fn a_request_can_remove_the_tenant_that_it_acts_for() {
         let (mandates, acme) = (Mandates::default(), tenant("acme"));
         let (revoke, revoked) = oneshot::channel::<()>();
+        let work = mandates.begin(&acme);
+        let mandate = work.mandate();
         let removing = async {
-            mandates.begin_removal(&acme).idle().await;
+            mandates.begin_removal(&acme, &mandate).idle().await;
             revoke.send(()).unwrap();
             tokio::task::yield_now().await;
-            check_mandate()
+            mandate.check()
         };
-        assert!(mandates.run(&acme, revoked.map(drop), removing).await.is_ok());
+        assert!(work.run(revoked.map(drop), removing).await.is_ok());
     }
 }

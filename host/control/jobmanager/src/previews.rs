@@ -73,7 +73,7 @@ impl TenantPreviews {
             return Err(DispatcherError::Invalid(text.to_owned()));
         }
 
-        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
+        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate);
         let loaded = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
 
         let tester = self.tester(PreparedAnswers::parse(&loaded.code.graph, &request.answers)?);
@@ -83,7 +83,7 @@ impl TenantPreviews {
 
     /// Tests both a job's code and new code, on the request's records or else on the job's recent ones.
     pub async fn preview(&self, job: JobId, request: TestRequest) -> Result<VersionPreview, DispatcherError> {
-        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
+        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate);
         let new = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
         let job = dispatcher.job(job)?;
         let mut old = Box::pin(dispatcher.load_job(&job)).await.map_err(of_running_version)?;
@@ -120,7 +120,7 @@ impl TenantPreviews {
     fn tester(&self, answers: PreparedAnswers) -> Tester {
         Tester {
             sandbox: self.service.sandbox.clone(),
-            accounts: Scoped::new(&self.service.statements, &self.tenant),
+            accounts: self.sibling(&self.service.statements),
             now_ms: clock::now().0.cast_signed(),
             answers,
         }

@@ -4,7 +4,7 @@
 //! - Before [`Records::write`] returns, it forgets expired jobs and deletes unused blobs. If a deletion fails, the next
 //!   upload of the blob or the next leader retries it.
 //! - A decision that lets output be committed or files be deleted is also in the ledger by then (`leadership/ledger.rs`).
-//! - Nothing is written for a request whose mandate has ended (`mandates.rs`).
+//! - Nothing is written without a valid mandate (`mandates.rs`).
 //! - No upload begins while this leader deletes blobs of its tenant, so a slow deletion cannot hit the new bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 use crate::leadership::ledger::progress::LedgerProgress;
-use crate::mandates::{Mandates, check_mandate};
+use crate::mandates::{Mandate, Mandates};
 use crate::storage_writes::StorageWrites;
 use crate::tables::directory::Directory;
 
@@ -123,11 +123,8 @@ impl Records {
     }
 
     /// Writes a decision, and carries out its consequences.
-    pub(crate) async fn write(&self, command: Command) -> Result<Response, MetadataError> {
-        // A request that has lost its mandate still has to release what it has reserved.
-        if !matches!(command, Command::AbandonUpload { .. }) {
-            check_mandate()?;
-        }
+    pub(crate) async fn write(&self, mandate: &Mandate, command: Command) -> Result<Response, MetadataError> {
+        mandate.check()?;
 
         let moves_on = match &command {
             Command::SetCheckpoints { .. } | Command::CompleteUpgrade { .. } => true,
@@ -150,10 +147,15 @@ impl Records {
         Ok(response)
     }
 
-    pub(crate) async fn change_tenant(&self, tenant: &TenantId, change: TenantChange) -> Result<(), DispatcherError> {
+    pub(crate) async fn change_tenant(
+        &self,
+        mandate: &Mandate,
+        tenant: &TenantId,
+        change: TenantChange,
+    ) -> Result<(), DispatcherError> {
         self.ledger.check_not_foreign()?;
         let (tenant, change) = (tenant.clone(), Box::new(change));
-        self.write(Command::ChangeTenant { tenant, change, at: Some(clock::now()) }).await?;
+        self.write(mandate, Command::ChangeTenant { tenant, change, at: Some(clock::now()) }).await?;
         Ok(())
     }
 
@@ -166,7 +168,7 @@ impl Records {
     /// Writes the last status of a job.
     pub(crate) async fn end_job(&self, command: Command, has_tables: bool) -> Result<Response, MetadataError> {
         let _no_expiry = if has_tables { Some(self.expiry.write().await) } else { None };
-        self.write(command).await
+        self.write(&Mandate::CLUSTER, command).await
     }
 
     /// Sets which of a tenant's jobs do not expire.
@@ -190,7 +192,7 @@ impl Records {
 
         let tenant = if covers_all { None } else { Some(tenant.clone()) };
         let command = Command::ExpireJobs { now: clock::now(), retention: self.retention, needed, tenant };
-        if let Err(error) = self.write(command).await {
+        if let Err(error) = self.write(&Mandate::CLUSTER, command).await {
             tracing::warn!(%error, "old jobs could not be expired");
         }
     }
@@ -213,12 +215,17 @@ impl Records {
     }
 
     /// Begins an upload. First completes the deletion of those of its blobs that are marked for it.
-    pub(crate) async fn begin_upload(&self, tenant: &TenantId, blobs: Vec<BlobKey>) -> Result<Response, MetadataError> {
+    pub(crate) async fn begin_upload(
+        &self,
+        mandate: &Mandate,
+        tenant: &TenantId,
+        blobs: Vec<BlobKey>,
+    ) -> Result<Response, MetadataError> {
         let _turn = self.turn_of(tenant).await;
         let mut attempts = 1;
         loop {
             self.delete_in_turn(&blobs).await;
-            check_mandate()?;
+            mandate.check()?;
             match self.metadata.propose(Command::BeginUpload { tenant: tenant.clone(), blobs: blobs.clone() }).await {
                 // A job may have ended, or the bundle may have been removed, just now.
                 Err(MetadataError::Rejected(Rejection::BlobBeingDeleted(_))) if attempts < UPLOAD_ATTEMPTS_MAX => {}

@@ -18,6 +18,7 @@ use tokio::sync::OnceCell;
 
 use crate::clock;
 use crate::error::DispatcherError;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
@@ -68,7 +69,10 @@ impl Catalog for TenantCatalog {
     }
 
     async fn change(&self, change: TenantChange) -> Result<(), StreamError> {
-        self.records.change_tenant(&self.tenant, change).await.map_err(|error| StreamError::Catalog(Arc::new(error)))
+        self.records
+            .change_tenant(&Mandate::CLUSTER, &self.tenant, change)
+            .await
+            .map_err(|error| StreamError::Catalog(Arc::new(error)))
     }
 }
 
@@ -166,6 +170,7 @@ impl Streams {
 
     pub(crate) async fn open_or_create(
         &self,
+        mandate: &Mandate,
         tenant: &TenantId,
         name: &StreamName,
     ) -> Result<Arc<Stream>, DispatcherError> {
@@ -176,7 +181,7 @@ impl Streams {
             folders::create(&self.options.storage, &folder).await?.write(MARKER, [Bytes::from_static(b"\n")]).await?;
             let retention_ms = self.options.stream_retention_ms;
             let change = TenantChange::AddStream { stream: stream.clone(), at: clock::now(), retention_ms };
-            let added = self.records.change_tenant(tenant, change).await;
+            let added = self.records.change_tenant(mandate, tenant, change).await;
             // Another request was faster, or a limit is reached. After an unknown outcome, the folder has to stay.
             let is_unknown = matches!(added, Err(DispatcherError::Unavailable(_)));
             if !is_unknown && self.find(tenant, name) != Some(stream) {
@@ -188,13 +193,18 @@ impl Streams {
         self.open(tenant, &id).await
     }
 
-    pub(crate) async fn delete(&self, tenant: &TenantId, stream: StreamId) -> Result<(), DispatcherError> {
+    pub(crate) async fn delete(
+        &self,
+        mandate: &Mandate,
+        tenant: &TenantId,
+        stream: StreamId,
+    ) -> Result<(), DispatcherError> {
         let (id, folder) = (stream.id, self.folder(tenant, stream.id));
         if let Some(store) = folders::open(&self.options.storage, &folder).await? {
             // A full storage must not prevent the deletion.
             let _only_a_hint = store.write_once(DELETING, vec![Bytes::from_static(b"\n")]).await;
         }
-        self.records.change_tenant(tenant, TenantChange::RemoveStream { stream }).await?;
+        self.records.change_tenant(mandate, tenant, TenantChange::RemoveStream { stream }).await?;
         let cell = self.with_tenant(tenant, |streams| streams.by_id.remove(&id));
         if let Some(stream) = cell.as_ref().and_then(|cell| cell.get()) {
             stream.recharge();

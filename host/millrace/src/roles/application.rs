@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use millrace_jobmanager::{BundleUpload, Dispatcher, RunRequest};
+use millrace_jobmanager::{BundleUpload, Dispatcher, Mandate, RunRequest};
 use millrace_storage::BundleLimits;
 use millrace_types::{JobId, JobStatus, TenantId};
 
@@ -62,7 +62,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         let (ending, ended) = tokio::sync::oneshot::channel();
         let watched = services.dispatcher.clone();
         let watching = tokio::spawn(async move {
-            let status = watched.as_tenant(TenantId::default_tenant()).wait_until_ended(job).await;
+            let status = watched.as_tenant(TenantId::default_tenant(), &Mandate::CLUSTER).wait_until_ended(job).await;
             // Tells the server below to shut down.
             let _ = ending.send(());
             status
@@ -86,7 +86,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
 
 /// Starts the application, or returns its job if it was started before a restart of this process.
 async fn submit(dispatcher: &Dispatcher, name: &str, bytes: Bytes, request: RunRequest) -> Result<JobId> {
-    let tenant = dispatcher.as_tenant(TenantId::default_tenant());
+    let tenant = dispatcher.as_tenant(TenantId::default_tenant(), &Mandate::CLUSTER);
     if let Some(unfinished) = tenant.jobs().into_iter().find(|job| !job.record.status.is_terminal()) {
         return Ok(unfinished.record.submission.id);
     }

@@ -98,7 +98,8 @@ async fn sign_in(
 async fn sign_out(State(state): State<RestState>, headers: HeaderMap) -> Result<WithCookie<Empty>, RestError> {
     let principal = token_of(&headers).and_then(|token| state.services.access.principal(token));
     if let Some(principal @ Principal { token: Some(token), scope: TokenScope::Session, .. }) = &principal {
-        state.services.access.revoke_token(principal, *token, false).await?;
+        let work = state.services.mandates().begin(&principal.tenant);
+        state.services.access.revoke_token(&work.mandate(), principal, *token, false).await?;
     }
     Ok(WithCookie(cookie(&state, &headers, "", 0)?, Empty {}))
 }
@@ -132,12 +133,13 @@ async fn finish_sign_in(
     Body(stated): Body<ProviderCode>,
 ) -> Result<WithCookie<SessionInfo>, RestError> {
     let principal = login(&state)?.finish(&stated, &state.services.tenants).await?;
+    let work = state.services.mandates().begin(&principal.tenant);
     state.services.access.check_active(&principal)?;
     let seconds = PROVIDER_SESSION.as_secs();
     let name = "sign-in to the dashboard".to_owned();
     let wanted =
         NewToken { role: principal.role, name, lifetime_ms: Some(seconds * 1_000), scope: TokenScope::Session };
-    let (token, id, _) = state.services.access.create_token(&principal, wanted).await?;
+    let (token, id, _) = state.services.access.create_token(&work.mandate(), &principal, wanted).await?;
     audit.name("token", [id]);
     Ok(WithCookie(cookie(&state, &headers, &token, seconds)?, session_info(&state, principal)))
 }

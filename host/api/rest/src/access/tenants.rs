@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{Principal, Services, now};
+use millrace_jobmanager::{Mandate, Principal, Services, now};
 use millrace_metadata_core::{self as metadata, TenantRecord};
 use millrace_rest_api::{
     ClusterJobs, Empty, NewTenant, RemovedTenant, TenantChange, TenantChanged, TenantGrants, TenantInfo, TenantJob,
@@ -24,7 +24,7 @@ use crate::openapi::{delete, get, patch, post, put};
 use crate::paging::PageQuery;
 use crate::path::{Path, Query};
 use crate::state::RestState;
-use crate::tenant::{ADMIN, Caller, VIEWER};
+use crate::tenant::{ADMIN, Caller, Mandated, VIEWER};
 
 /// The scheme of the grants in the field `kafka`, which is older than the field for all connectors.
 const KAFKA: &str = "kafka";
@@ -69,7 +69,7 @@ pub(crate) fn page_of_tenants(services: &Services, query: &PageQuery) -> (Vec<Li
 }
 
 fn info(services: &Services, name: TenantId, record: &TenantRecord) -> TenantInfo {
-    let tenant = services.dispatcher.as_tenant(name);
+    let tenant = services.dispatcher.as_tenant(name, &Mandate::READ_ONLY);
     let unfinished = tenant.job_records().iter().filter(|job| !job.status.is_terminal()).count();
     TenantInfo {
         name: tenant.tenant().to_string(),
@@ -112,7 +112,7 @@ async fn details(
 async fn all_jobs(State(state): State<RestState>) -> Json<ClusterJobs> {
     let (now, mut jobs) = (now(), Vec::new());
     for tenant in state.services.tenants.all().into_keys() {
-        let own = state.services.dispatcher.as_tenant(tenant.clone()).jobs();
+        let own = state.services.dispatcher.as_tenant(tenant.clone(), &Mandate::READ_ONLY).jobs();
         jobs.extend(own.iter().map(|job| TenantJob {
             tenant: tenant.to_string(),
             job: summary(job, now),
@@ -157,6 +157,7 @@ fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
 /// `PUT /tenants/:tenant/grants`.
 async fn set_grants(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     audit: Audit,
     Path(name): Path<String>,
     Body(stated): Body<TenantGrants>,
@@ -166,7 +167,7 @@ async fn set_grants(
     state
         .services
         .tenants
-        .set_grants(&tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
+        .set_grants(&mandate, &tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
         .await?;
     Ok(Json(Empty {}))
 }
@@ -188,29 +189,35 @@ pub(crate) fn tenant_of(name: &str) -> Result<TenantId, RestError> {
 }
 
 /// `POST /tenants`.
-async fn add_tenant(State(state): State<RestState>, audit: Audit, Body(stated): Body<NewTenant>) -> Answer<Empty> {
+async fn add_tenant(
+    State(state): State<RestState>,
+    Mandated(mandate): Mandated,
+    audit: Audit,
+    Body(stated): Body<NewTenant>,
+) -> Answer<Empty> {
     let tenant = tenant_of(&stated.name)?;
     audit.name("tenant", [&tenant]);
-    state.services.tenants.add_tenant(tenant, stated.quotas).await?;
+    state.services.tenants.add_tenant(&mandate, tenant, stated.quotas).await?;
     Ok(Json(Empty {}))
 }
 
 /// `PATCH /tenants/:tenant`.
 async fn change_tenant(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     Path(name): Path<String>,
     Body(change): Body<TenantChange>,
 ) -> Answer<TenantChanged> {
     let tenant = tenant_of(&name)?;
     if !change.resume_jobs {
-        state.services.tenants.set_suspended(&tenant, change.suspended).await?;
+        state.services.tenants.set_suspended(&mandate, &tenant, change.suspended).await?;
         return Ok(Json(TenantChanged::default()));
     }
 
     if change.suspended {
         return Err(RestError::bad_request("\"resume-jobs\" requires \"suspended\": false"));
     }
-    Ok(Json(TenantChanged { resumed: state.services.tenants.resume_with_jobs(&tenant).await? }))
+    Ok(Json(TenantChanged { resumed: state.services.tenants.resume_with_jobs(&mandate, &tenant).await? }))
 }
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -223,6 +230,7 @@ struct RemoveQuery {
 /// `DELETE /tenants/:tenant?purge=true`.
 async fn remove_tenant(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     audit: Audit,
     Path(name): Path<String>,
     Query(query): Query<RemoveQuery>,
@@ -230,9 +238,9 @@ async fn remove_tenant(
     let tenant = tenant_of(&name)?;
     let warnings = if query.purge {
         audit.name("data-of", [&tenant]);
-        state.services.tenants.purge_tenant(tenant).await?
+        state.services.tenants.purge_tenant(&mandate, tenant).await?
     } else {
-        state.services.tenants.remove_tenant(tenant).await?
+        state.services.tenants.remove_tenant(&mandate, tenant).await?
     };
     Ok(Json(TenantRemoval { warnings }))
 }
@@ -240,12 +248,13 @@ async fn remove_tenant(
 /// `PATCH /tenants/:tenant/quotas`: changes the quotas that are named; `null` removes a limit.
 async fn set_quotas(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     audit: Audit,
     Path(name): Path<String>,
     Body(quotas): Body<BTreeMap<Quota, Option<u64>>>,
 ) -> Answer<Empty> {
     let shown = |limit: &Option<u64>| limit.map_or_else(|| "none".to_owned(), |limit| limit.to_string());
     audit.name("quota", quotas.iter().map(|(quota, limit)| format!("{}={}", quota.name(), shown(limit))));
-    state.services.tenants.set_quotas(tenant_of(&name)?, quotas).await?;
+    state.services.tenants.set_quotas(&mandate, tenant_of(&name)?, quotas).await?;
     Ok(Json(Empty {}))
 }

@@ -18,7 +18,7 @@ use crate::openapi::{delete, get, post};
 use crate::path::{Path, Query, path_parameter};
 use crate::state::RestState;
 use crate::streams::stream_name;
-use crate::tenant::{Caller, DEVELOPER, Tenant};
+use crate::tenant::{Caller, DEVELOPER, Mandated, Tenant};
 
 pub(super) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
@@ -52,6 +52,7 @@ async fn tokens(Tenant(tenant): Tenant<TenantTokens>) -> Json<TokenList> {
 /// `POST /tokens`.
 async fn create_token(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     Caller(principal): Caller,
     audit: Audit,
     Body(stated): Body<NewToken>,
@@ -65,7 +66,7 @@ async fn create_token(
     };
     let lifetime_ms = stated.expires_in_seconds.map(|seconds| seconds.saturating_mul(1_000));
     let wanted = jobmanager::NewToken { role, name: stated.name, lifetime_ms, scope };
-    let (token, id, record) = state.services.access.create_token(&principal, wanted).await?;
+    let (token, id, record) = state.services.access.create_token(&mandate, &principal, wanted).await?;
     audit.name("token", [id]);
     Ok(Json(TokenCreated { token, info: token_info(id, &record) }))
 }
@@ -85,13 +86,14 @@ struct RevokeQuery {
 /// `DELETE /tokens/:id?cascade=true`.
 async fn revoke_token(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     Caller(principal): Caller,
     audit: Audit,
     Path(id): Path<String>,
     Query(query): Query<RevokeQuery>,
 ) -> Answer<TokensRevoked> {
     let id = path_parameter("tokenid", &id)?;
-    Ok(revoked(&audit, &state.services.access.revoke_token(&principal, id, query.cascade).await?))
+    Ok(revoked(&audit, &state.services.access.revoke_token(&mandate, &principal, id, query.cascade).await?))
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -104,11 +106,12 @@ struct CreatorQuery {
 /// `DELETE /tokens?created-by=CREATOR`.
 async fn revoke_made_by(
     State(state): State<RestState>,
+    Mandated(mandate): Mandated,
     Caller(principal): Caller,
     audit: Audit,
     Query(query): Query<CreatorQuery>,
 ) -> Answer<TokensRevoked> {
     let creator = query.created_by.parse();
     let creator = creator.map_err(|advice| RestError::bad_request(format!("created-by is not valid: {advice}")))?;
-    Ok(revoked(&audit, &state.services.access.revoke_made_by(&principal, creator).await?))
+    Ok(revoked(&audit, &state.services.access.revoke_made_by(&mandate, &principal, creator).await?))
 }

@@ -54,7 +54,7 @@ pub(crate) fn of_data(warnings: &[DataWarning]) -> Vec<Warning> {
 pub(crate) async fn of_progress(state: &RestState, tenant: &TenantDispatcher, view: &JobView) -> Vec<Warning> {
     let mut warnings = Vec::from_iter(tenant.watermark_warning(view).await);
 
-    let alerts = Scoped::new(&state.services.alerting, tenant.tenant());
+    let alerts = Scoped::read_only(&state.services.alerting, tenant.tenant());
     if let Some(cause) = tenant.waits_for_checkpoint(view).or_else(|| tenant.storage_warning(view)) {
         warnings.push(WarningCode::StuckCheckpoints.warning(cause));
     } else if let Some(ms) = alerts.checkpoints_stalled_ms(view, now()) {

@@ -76,8 +76,9 @@ pub(super) async fn of_cluster(
 
     let mut deployments = Vec::new();
     for tenant in tenants {
-        let found = described(&state, &Scoped::new(&state.services.named_jobs, &tenant), None, &filter).await?;
-        deployments.extend(found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment }));
+        let found = described(&state, &Scoped::read_only(&state.services.named_jobs, &tenant), None, &filter).await?;
+        deployments
+            .extend(found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment }));
         // Checkpoints and heartbeats need this thread too.
         tokio::task::yield_now().await;
     }

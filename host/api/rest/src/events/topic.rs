@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, Mandate, TenantDispatcher};
 use millrace_metadata_core::JobRecord;
 use millrace_rest_api::JobSummary;
 use millrace_types::{JobId, Timestamp};
@@ -41,10 +41,16 @@ pub(super) async fn look_at(topic: Topic, state: RestState, pictures: watch::Sen
         let before = pictures.borrow().clone();
         let drawn = match &topic {
             Topic::Cluster(tenant) => {
-                cluster_now(&state, &state.services.dispatcher.as_tenant(tenant.clone()), &before, &mut ended).await
+                cluster_now(
+                    &state,
+                    &state.services.dispatcher.as_tenant(tenant.clone(), &Mandate::READ_ONLY),
+                    &before,
+                    &mut ended,
+                )
+                .await
             }
             Topic::Job(tenant, job) => {
-                job_now(&state.services.dispatcher.as_tenant(tenant.clone()), *job, &before).await
+                job_now(&state.services.dispatcher.as_tenant(tenant.clone(), &Mandate::READ_ONLY), *job, &before).await
             }
         };
         match drawn {

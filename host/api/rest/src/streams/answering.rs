@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use millrace_jobmanager::{AnswerStart, DispatcherError, Principal, TenantStreams, WaitingCaller, within_mandate};
+use millrace_jobmanager::{AnswerStart, DispatcherError, Principal, TenantStreams, WaitingCaller};
 use millrace_metadata_core::TokenScope;
 use millrace_rest_api::{Appended, PendingAnswer};
 use millrace_types::{StreamName, parse_seconds_ms};
@@ -163,8 +163,9 @@ impl AwaitedAnswer {
 
     /// Returns the answer, or else says where to wait for it.
     pub(super) async fn respond(mut self, appended: Appended, patience: Patience) -> Response {
+        let mandate = self.reader.tenant.mandate().clone();
         let searched = tokio::select! {
-            searched = within_mandate(self.search()) => searched.ok(),
+            searched = mandate.unless_revoked(self.search()) => searched.ok(),
             () = patience.ended() => None,
         };
         // Only a search that has reached the end can tell that the answer is not there.

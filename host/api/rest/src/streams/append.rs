@@ -67,7 +67,7 @@ pub(super) async fn append(
     let key = idempotency_key(&headers, rules.key_header.as_deref())?;
 
     let body = body.at_most(STREAM_APPEND_BYTES_MAX as u64, "send the records in several requests")?;
-    let (body, memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
+    let (body, memory) = body.whole(&state.limits.body_bytes, tenant.tenant(), tenant.mandate()).await?;
     let Some(question) = question else {
         let append = records::of_request(body, &headers, records::has_json_type(&headers), &rules)?;
         let appended = store(&tenant.stream_to_write(&name).await?, Append { key, ..append }).await?;

@@ -22,7 +22,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(10);
 const PART_BYTES: usize = 64 * 1024;
 
 pub(super) struct Reader {
-    tenant: TenantStreams,
+    pub(super) tenant: TenantStreams,
     pub(super) name: StreamName,
     /// `None` until it exists.
     pub(super) stream: Option<Arc<Stream>>,
@@ -96,7 +96,7 @@ impl Reader {
             if self.memory.is_none() {
                 // A reader that waits for memory must not hold any.
                 drop(found);
-                self.memory = Some(limit.take(tenant, bytes).await?);
+                self.memory = Some(limit.take(tenant, self.tenant.mandate(), bytes).await?);
                 found = stream.wait_and_read_until(self.next, self.end).await?;
             }
         }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::webhook;
 use crate::clock;
+use crate::mandates::Mandate;
 use crate::tenancy::calls::Calls;
 
 /// The pauses between attempts.
@@ -82,8 +83,10 @@ async fn attempt(calls: &Calls, tenant: &TenantId, webhook: Option<&Webhook>, al
         Some(_) => Delivery::Pending,
     };
     if (delivery, &error) != (alert.delivery, &alert.error)
-        && let Err(error) =
-            calls.records.change_tenant(tenant, TenantChange::SetDelivery { alert: alert.id, delivery, error }).await
+        && let Err(error) = calls
+            .records
+            .change_tenant(&Mandate::CLUSTER, tenant, TenantChange::SetDelivery { alert: alert.id, delivery, error })
+            .await
     {
         tracing::warn!(%tenant, %error, "the delivery of an alert could not be recorded");
     }

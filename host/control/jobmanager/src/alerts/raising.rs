@@ -8,6 +8,7 @@ use millrace_types::{JobId, TenantId, Timestamp};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::error::DispatcherError;
+use crate::mandates::Mandate;
 use crate::records::Records;
 
 /// Time after which a cause that lasts raises another alert, in milliseconds.
@@ -61,7 +62,7 @@ impl Alerts {
         }
         let id = u128::from(hash) << 64 | u128::from(at.0);
         let alert = Alert { id, kind, job, message, raised_at: at, delivery: Delivery::None, error: None };
-        let written = self.records.change_tenant(tenant, TenantChange::RaiseAlert(alert)).await;
+        let written = self.records.change_tenant(&Mandate::CLUSTER, tenant, TenantChange::RaiseAlert(alert)).await;
         if written.is_err() {
             self.raised.lock().unwrap_or_else(PoisonError::into_inner).remove(&hash);
         }

@@ -16,6 +16,7 @@ use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 use crate::job::stream_names::is_between_streams;
+use crate::mandates::Mandate;
 use crate::monitoring::stats::StatsStore;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
@@ -92,7 +93,7 @@ impl Alerting {
                 for record in &watched {
                     let job = record.submission.id;
                     let seen = restarts.entry(job).or_insert_with(|| earlier.remove(&job).unwrap_or_default());
-                    Scoped::new(&self, tenant).watch_job(record, seen).await;
+                    Scoped::new(&self, tenant, &Mandate::CLUSTER).watch_job(record, seen).await;
                 }
 
                 let is_sending = senders.start(&self.calls, tenant);
@@ -117,7 +118,7 @@ impl TenantAlerts {
                 .await
                 .map_err(DispatcherError::Invalid)?;
         }
-        self.service.records.change_tenant(&self.tenant, TenantChange::SetWebhook(webhook)).await
+        self.service.records.change_tenant(&self.mandate, &self.tenant, TenantChange::SetWebhook(webhook)).await
     }
 
     pub async fn raise_test_alert(&self) -> Result<(), DispatcherError> {
@@ -200,7 +201,7 @@ impl TenantAlerts {
             self.raise(cause(AlertKind::CheckpointsStalled, message, now)).await;
         }
         let failed_for_quota = last.filter(|last| last.failure.exceeds_quota()).map(|last| last.failure.to_string());
-        let quotas = Scoped::new(&self.service.quotas, &self.tenant);
+        let quotas = self.sibling(&self.service.quotas);
         if let Some(message) = quotas.waits_for_quota(&view).or(failed_for_quota) {
             self.raise(cause(AlertKind::QuotaReached, message, now)).await;
         }

@@ -13,6 +13,7 @@ use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::job::autoscaling::AutoscalingReport;
 use crate::job::registry::JobEntry;
 use crate::job::run_settings::RunSettings;
+use crate::mandates::Mandate;
 
 /// How often the leader looks for jobs that it has not seen yet.
 const NEW_JOBS_INTERVAL: Duration = Duration::from_millis(500);
@@ -32,7 +33,7 @@ impl Dispatcher {
             });
 
             for (job, entry) in new_jobs {
-                let tenant = self.as_tenant(entry.tenant.clone());
+                let tenant = self.as_tenant(entry.tenant.clone(), &Mandate::CLUSTER);
                 if let Some(options) = tenant.job(job).ok().and_then(|job| tenant.autoscaler_options(&job)) {
                     tokio::spawn(tenant.autoscale(job, entry, Autoscaler::new(options)));
                 }

@@ -16,6 +16,7 @@ use crate::dispatcher::jobs::RunRequest;
 use crate::dispatcher::runtimes::HeldRuntimes;
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
+use crate::mandates::Mandate;
 use crate::planning::binding::{Binding, bound_runtimes};
 use crate::planning::instance_quotas::{InstanceQuotas, check_parallelism};
 use crate::planning::offers;
@@ -56,7 +57,7 @@ impl TenantDispatcher {
         let blobs = blobs_of(&self.tenant, &bundle);
         let keys = blobs.iter().map(|(key, _)| key.clone()).collect();
         services.records.wait_until_current().await?;
-        let begun = services.records.begin_upload(&self.tenant, keys).await?;
+        let begun = services.records.begin_upload(&self.mandate, &self.tenant, keys).await?;
         let Response::Upload(upload) = begun else {
             return Err(DispatcherError::Internal("an upload was not given an id".to_owned()));
         };
@@ -76,11 +77,12 @@ impl TenantDispatcher {
                 services.bundles.store(&key, bytes).await?;
             }
             let command = Command::AddBundle { tenant: self.tenant.clone(), upload, bundle: record };
-            Ok::<_, DispatcherError>(services.records.write(command).await?)
+            Ok::<_, DispatcherError>(services.records.write(&self.mandate, command).await?)
         };
         if let Err(error) = entered.await {
             let abandon = Command::AbandonUpload { tenant: self.tenant.clone(), upload };
-            if let Err(abandoned) = services.records.write(abandon).await {
+            // A request that has lost its mandate still has to release what it has reserved.
+            if let Err(abandoned) = services.records.write(&Mandate::CLUSTER, abandon).await {
                 // The next leader abandons the upload.
                 tracing::warn!(error = %abandoned, "a failed upload could not be abandoned");
             }
@@ -141,7 +143,7 @@ impl TenantDispatcher {
         self.catalog().check_no_function_in(id)?;
         let bundle = self.bundle(id)?;
         let command = Command::RemoveBundle { tenant: self.tenant.clone(), bundle: id.clone() };
-        self.services.records.write(command).await?;
+        self.services.records.write(&self.mandate, command).await?;
 
         for digest in bundle.components.values() {
             self.services.bundles.sandbox().forget_files(&self.tenant, digest);
@@ -152,7 +154,10 @@ impl TenantDispatcher {
     /// Lets a bundle look deleted to users, but keeps it.
     pub(crate) async fn hide_bundle(&self, id: &BundleId) -> Result<(), DispatcherError> {
         self.catalog().check_no_function_in(id)?;
-        self.services.records.write(Command::HideBundle { tenant: self.tenant.clone(), bundle: id.clone() }).await?;
+        self.services
+            .records
+            .write(&self.mandate, Command::HideBundle { tenant: self.tenant.clone(), bundle: id.clone() })
+            .await?;
         Ok(())
     }
 

@@ -206,7 +206,7 @@ impl TenantDispatcher {
         };
         let again = submission.clone();
         let command = Command::AddJob { tenant: self.tenant.clone(), job: Box::new(submission) };
-        match services.records.write(command).await {
+        match services.records.write(&self.mandate, command).await {
             Ok(_) => {}
             // A client that missed the response repeats the request with the id that it chose.
             Err(MetadataError::Rejected(Rejection::JobExists(_))) if self.is_resubmission(&again) => {
@@ -371,7 +371,7 @@ impl TenantDispatcher {
             at: clock::now(),
             failure: None,
         };
-        if let Err(error) = self.services.records.write(command).await {
+        if let Err(error) = self.services.records.write(&self.mandate, command).await {
             // The job may have ended meanwhile, which counts as success.
             let ended = self.job(job).is_ok_and(|info| info.record.status.is_terminal());
             return if ended { Ok(()) } else { Err(error.into()) };

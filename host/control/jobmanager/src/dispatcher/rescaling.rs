@@ -31,7 +31,7 @@ impl TenantDispatcher {
         check_parallelism(&self.services.records.state(), &self.tenant, widest.unwrap_or_default())?;
         let requirements = bounds.iter().map(|bounds| (bounds.lower, bounds.upper)).collect();
         let command = Command::RecordRequirements { tenant: self.tenant.clone(), job, requirements };
-        self.services.records.write(command).await?;
+        self.services.records.write(&self.mandate, command).await?;
         let gone = || DispatcherError::Conflict(format!("job {job} has ended"));
         let master = self.services.registry.master(job).ok_or_else(gone)?;
         if master.apply(Input::RequirementsChanged { bounds }).await { Ok(()) } else { Err(gone()) }

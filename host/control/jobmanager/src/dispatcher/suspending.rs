@@ -13,6 +13,7 @@ use crate::dispatcher::savepoints::SavepointRequest;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::mandates::Mandate;
 use crate::tenancy::visits::Visits;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -52,7 +53,7 @@ impl Dispatcher {
 
             attempts.retain(|job, _| jobs.iter().any(|(_, record)| record.submission.id == *job));
             for (tenant, record) in jobs {
-                let (tenant, job) = (self.as_tenant(tenant.clone()), record.submission.id);
+                let (tenant, job) = (self.as_tenant(tenant.clone(), &Mandate::CLUSTER), record.submission.id);
                 let attempts =
                     attempts.entry(job).or_insert(Attempts { left: ATTEMPTS_MAX, newest: None, at: Instant::now() });
 

@@ -12,6 +12,7 @@ use millrace_types::TenantId;
 use tokio::time::sleep;
 
 use super::queue::{NextVisit, VisitQueue};
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::scoped::Scoped;
 use crate::services::Services;
@@ -99,14 +100,14 @@ async fn visit(services: &Services, tenant: TenantId) -> NextVisit {
 
     let mut delays = Vec::new();
     let retry_delay = visit_delay(&jobs.options);
-    match services.dispatcher.as_tenant(tenant.clone()).collect_leftovers().await {
+    match services.dispatcher.as_tenant(tenant.clone(), &Mandate::CLUSTER).collect_leftovers().await {
         Ok(next) => delays.extend(next),
         Err(error) => {
             tracing::warn!(%tenant, %error, "the leftover files of ended jobs could not be deleted");
             delays.push(retry_delay);
         }
     }
-    let named_jobs = Scoped::new(&services.named_jobs, &tenant);
+    let named_jobs = Scoped::new(&services.named_jobs, &tenant, &Mandate::CLUSTER);
     if let Err(error) = named_jobs.forget_upgrades().await {
         tracing::warn!(%tenant, %error, "the upgrades of expired jobs could not be deleted");
         delays.push(retry_delay);
@@ -120,7 +121,7 @@ async fn visit(services: &Services, tenant: TenantId) -> NextVisit {
         delays.push(retry_delay);
     }
 
-    Scoped::new(&services.accounting, &tenant).measure_storage().await;
+    Scoped::new(&services.accounting, &tenant, &Mandate::CLUSTER).measure_storage().await;
     if may_write_files_unnoticed(services, &tenant) {
         delays.push(DELAY_MAX);
     }

@@ -22,6 +22,7 @@ use crate::checkpoints::checkpoint_files::{self, Written};
 use crate::checkpoints::description::Description;
 use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::{Kind, OperationKey, Outcome};
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::tables::readers::Readers;
@@ -267,7 +268,7 @@ async fn persist(
         Some(Err(failure)) => return Input::MetadataWriteFailed { write, reason: failure.to_string() },
     };
     crash_points.pass(CrashPoint::Described);
-    match records.write(command).await {
+    match records.write(&Mandate::CLUSTER, command).await {
         Ok(_) => {
             crash_points.pass(CrashPoint::Pointed);
             Input::MetadataWritten { write }
@@ -297,7 +298,7 @@ async fn reserve(records: Records, spec: Arc<JobSpec>, write: WriteId, upto: u64
     let tenant = spec.tenant.clone();
     let job = spec.job;
     let command = MetadataCommand::RecordCheckpointId { tenant, job, epoch: records.epoch, checkpoint: upto };
-    match records.write(command).await {
+    match records.write(&Mandate::CLUSTER, command).await {
         Ok(_) => Input::MetadataWritten { write },
         Err(error) => {
             tracing::warn!(%job, upto, %error, "checkpoint ids could not be reserved; retrying");
@@ -348,7 +349,7 @@ pub(crate) async fn delete_all(
         add: None,
         retained: BTreeSet::from_iter(stopped_with),
     };
-    if let Err(error) = records.write(command).await {
+    if let Err(error) = records.write(&Mandate::CLUSTER, command).await {
         let message = format!("the pointers to the checkpoints of an ended job could not be deleted: {error}");
         return log(job, Err(Failure::new(FailureKind::Checkpoint, message)));
     }

@@ -27,6 +27,7 @@ use crate::job::operations::Operations;
 use crate::job::registry::{JobEntry, JobRegistry};
 use crate::job::results::{Results, collects};
 use crate::job::views::live_tasks;
+use crate::mandates::Mandate;
 use crate::monitoring::traces::Traces;
 use crate::probes::Probes;
 use crate::records::Records;
@@ -162,7 +163,7 @@ impl Launcher {
             at: clock::now(),
             failure: Some(failure),
         };
-        if let Err(error) = self.records.write(command).await {
+        if let Err(error) = self.records.write(&Mandate::CLUSTER, command).await {
             tracing::error!(job = %spec.job, %error, "the job's failure could not be recorded");
         }
     }

@@ -3,6 +3,7 @@
 use millrace_metadata_core::{Command, TokenRule};
 
 use crate::error::DispatcherError;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 
@@ -13,6 +14,6 @@ pub(crate) async fn decide(options: &JobManagerOptions, records: &Records) -> Re
         TokenRule::Waived if options.has_credentials => false,
         TokenRule::Waived | TokenRule::Required => return Ok(()),
     };
-    records.write(Command::DecideTokens { may_waive }).await?;
+    records.write(&Mandate::CLUSTER, Command::DecideTokens { may_waive }).await?;
     Ok(())
 }

@@ -10,6 +10,7 @@ use millrace_types::{Failure, JobId, JobStatus, TenantId, Timestamp};
 
 use crate::job::declared_name::DeclaredName;
 use crate::job::registry::JobRegistry;
+use crate::mandates::Mandate;
 use crate::records::Records;
 use crate::tenancy::visits::Visits;
 
@@ -62,7 +63,7 @@ pub(crate) async fn record(records: Records, registry: JobRegistry) {
 
 /// Returns the tenant as the error if the write has to be repeated.
 async fn write(records: Records, tenant: TenantId, failures: Vec<Arc<FailureRecord>>) -> Result<(), TenantId> {
-    if let Err(error) = records.change_tenant(&tenant, TenantChange::AddFailures(failures)).await {
+    if let Err(error) = records.change_tenant(&Mandate::CLUSTER, &tenant, TenantChange::AddFailures(failures)).await {
         tracing::warn!(%tenant, %error, "the failures of jobs could not be recorded");
         return Err(tenant);
     }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::clock;
 use crate::job::registry::JobRegistry;
+use crate::mandates::Mandate;
 use crate::records::Records;
 
 /// How often usage is written.
@@ -183,7 +184,9 @@ impl Meters {
     }
 
     async fn write_rows(&self, used: Vec<(TenantId, Option<JobId>, Usage)>) {
-        if let Err(error) = self.records.write(Command::RecordUsage { at: clock::now(), used: used.clone() }).await {
+        if let Err(error) =
+            self.records.write(&Mandate::CLUSTER, Command::RecordUsage { at: clock::now(), used: used.clone() }).await
+        {
             tracing::warn!(%error, "tenant usage could not be stored");
             // A write with an unknown outcome may have succeeded. Do not retry it, or a tenant could pay twice.
             if !matches!(error, MetadataError::OutcomeUnknown(_)) {

@@ -23,8 +23,8 @@ impl TenantNamedJobs {
 
     /// Starts to delete a savepoint, or a checkpoint that no job retains any more.
     pub fn dispose(&self, path: String) -> Result<TriggerId, DispatcherError> {
-        let named_jobs = self.clone();
-        self.dispatcher().begin_disposal(async move { named_jobs.delete_unprotected(&path).await })
+        let deletion = self.detached(|jobs| async move { jobs.delete_unprotected(&path).await });
+        self.dispatcher().begin_disposal(deletion)
     }
 
     /// Deletes a stored savepoint or checkpoint by its id.
@@ -38,6 +38,7 @@ impl TenantNamedJobs {
 
     async fn delete_unprotected(&self, path: &str) -> Result<(), DispatcherError> {
         Box::pin(self.check_no_deployment_needs(path)).await?;
+        self.mandate.check()?;
         self.dispatcher().delete_savepoint(path).await
     }
 

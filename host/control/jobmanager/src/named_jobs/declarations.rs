@@ -16,6 +16,7 @@ use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::portable_options;
+use crate::mandates::Mandate;
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::tenancy::access::Principal;
 
@@ -66,6 +67,7 @@ pub struct AcceptedChange {
     /// What the new version's builder has warned of.
     pub warnings: Vec<Warning>,
     pub(super) ends: broadcast::Receiver<Arc<Declaration>>,
+    pub(super) mandate: Mandate,
 }
 
 impl TenantNamedJobs {
@@ -171,6 +173,7 @@ impl TenantNamedJobs {
     async fn accept(&self, name: &DeclaredName, request: &ChangeRequest) -> Result<AcceptedChange, DispatcherError> {
         // The change may be under way already, and end right after the read.
         let ends = self.service.changes.subscribe();
+        let mandate = self.mandate.clone();
         let (revision, mut declaration) = self.read_declaration(name).await?;
         let mut to = declaration.version_for(&request.goal).map_err(DispatcherError::Conflict)?;
         if name.rules().keeps_deployment_time
@@ -190,7 +193,7 @@ impl TenantNamedJobs {
                 )));
             }
             let plan = declaration.plan(to.as_ref()).map_err(DispatcherError::Conflict)?;
-            return Ok(AcceptedChange { id: Some(change.id), plan, declaration, warnings: Vec::new(), ends });
+            return Ok(AcceptedChange { id: Some(change.id), plan, declaration, warnings: Vec::new(), ends, mandate });
         }
 
         let definition = declaration.current.as_ref().and_then(|run| run.version.definition.as_ref());
@@ -218,7 +221,7 @@ impl TenantNamedJobs {
             if declaration.keep(&request.goal, request.cleans_up) {
                 self.store_declaration(name, revision, &declaration).await?;
             }
-            return Ok(AcceptedChange { id: None, plan, declaration, warnings, ends });
+            return Ok(AcceptedChange { id: None, plan, declaration, warnings, ends, mandate });
         }
 
         if let Some(to) = &to {
@@ -242,7 +245,7 @@ impl TenantNamedJobs {
 
         self.start_change(name, revision, &declaration, None).await?;
         tracing::info!(tenant = %self.tenant, %name, change = %id, "a change of a declared job was accepted");
-        Ok(AcceptedChange { id: Some(id), plan, declaration, warnings, ends })
+        Ok(AcceptedChange { id: Some(id), plan, declaration, warnings, ends, mandate })
     }
 
     /// Returns what the history says about a request. Refuses a rollback to code that is gone.

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::{DeclaredName, check_name};
-use crate::mandates::within_mandate;
+use crate::mandates::Mandate;
 use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::named_jobs::settings::VersionSettings;
@@ -27,16 +27,21 @@ impl AcceptedChange {
     /// Waits until the change has ended, and updates the declaration. After `limit`, leaves it as it was accepted.
     pub async fn wait(&mut self, limit: Duration) {
         let Some(id) = self.id else { return };
-        if let Some(declaration) = end_of(id, &mut self.ends, limit).await {
+        if let Some(declaration) = end_of(&self.mandate, id, &mut self.ends, limit).await {
             self.declaration = Arc::unwrap_or_clone(declaration);
         }
     }
 }
 
 /// Returns the declaration with which a change has ended; `None` if that takes too long, or the caller has lost its mandate.
-async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>, limit: Duration) -> Option<Arc<Declaration>> {
+async fn end_of(
+    mandate: &Mandate,
+    change: JobId,
+    ends: &mut Receiver<Arc<Declaration>>,
+    limit: Duration,
+) -> Option<Arc<Declaration>> {
     let deadline = Instant::now() + limit;
-    while let Ok(Ok(Ok(declaration))) = within_mandate(timeout_at(deadline, ends.recv())).await {
+    while let Ok(Ok(Ok(declaration))) = mandate.unless_revoked(timeout_at(deadline, ends.recv())).await {
         if declaration.concluded.as_ref().is_some_and(|(ended, _)| *ended == change) {
             return Some(declaration);
         }
@@ -191,7 +196,7 @@ impl TenantNamedJobs {
         let mut ends = self.service.changes.subscribe();
         if let Some(change) = self.current_declaration(name).await?.change.filter(|change| !change.removes) {
             let _interruption = self.service.changes.interrupt(change.id);
-            end_of(change.id, &mut ends, DEFAULT_WAIT).await;
+            end_of(&self.mandate, change.id, &mut ends, DEFAULT_WAIT).await;
         }
         Ok(())
     }
@@ -208,7 +213,7 @@ impl TenantNamedJobs {
         } else if !self.service.changes.abort_slot_wait(change.id) {
             return Ok(());
         }
-        end_of(change.id, &mut ends, DEFAULT_WAIT).await;
+        end_of(&self.mandate, change.id, &mut ends, DEFAULT_WAIT).await;
         Ok(())
     }
 
@@ -220,7 +225,7 @@ impl TenantNamedJobs {
         if let Some(change) = self.current_declaration(name).await?.change
             && change.to.is_some()
         {
-            end_of(change.id, &mut ends, DEFAULT_WAIT).await;
+            end_of(&self.mandate, change.id, &mut ends, DEFAULT_WAIT).await;
         }
         Ok(())
     }

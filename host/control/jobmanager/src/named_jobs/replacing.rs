@@ -20,7 +20,6 @@ use crate::job::declared_name::DeclaredName;
 use crate::job::operations::Kind;
 use crate::job::registry::ChangeClaim;
 use crate::job_master::inbox::PendingUpgrade;
-use crate::mandates::check_mandate;
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::named_jobs::{change_markers, kept_slots};
 
@@ -44,7 +43,7 @@ impl TenantNamedJobs {
         declaration: &Declaration,
         order: Option<PendingUpgrade>,
     ) -> Result<(), DispatcherError> {
-        check_mandate()?;
+        self.mandate.check()?;
         if let Some(change) = &declaration.change
             && self.declaration_store().in_log().is_none()
         {
@@ -65,21 +64,16 @@ impl TenantNamedJobs {
 
     /// Brings a declaration up to date in the background: completes its change, or notes the end of its job.
     pub(super) fn settle(&self, name: DeclaredName) {
-        let tenant = self.clone();
-        // The error of a change is stored as text, so it is written for the client that has asked for the change.
         let client = Client::current();
-        self.service.runtime.spawn(async move {
-            // An accepted change outlives its request and that request's token, but not its tenant.
-            let settling = Box::pin(client.serve(tenant.settle_with_retries(&name)));
-            tenant.service.records.mandates.run(&tenant.tenant, std::future::pending(), settling).await;
-        });
+        let settling = self.detached(|jobs| async move { client.serve(jobs.settle_with_retries(&name)).await });
+        self.service.runtime.spawn(settling);
     }
 
     async fn settle_with_retries(&self, name: &DeclaredName) {
         let (mut tries, mut claim) = (1, None);
         while let Err(error) = Box::pin(self.try_to_settle(name, &mut claim)).await {
             tracing::warn!(tenant = %self.tenant, %name, %error, "a job replacement could not continue");
-            if tries == TRIES_MAX || !error.is_retryable() || check_mandate().is_err() {
+            if tries == TRIES_MAX || !error.is_retryable() || self.mandate.check().is_err() {
                 return;
             }
             tries += 1;
@@ -169,7 +163,7 @@ impl TenantNamedJobs {
 
         let (mut replacer, mut refusal) = (Replacer::default(), None);
         loop {
-            check_mandate()?;
+            self.mandate.check()?;
             if changes.is_interrupted(change) {
                 replacer.interrupt();
             }

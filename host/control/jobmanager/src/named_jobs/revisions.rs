@@ -59,7 +59,11 @@ impl<'a> RevisionFiles<'a> {
     }
 
     /// Returns `None` if the file is missing.
-    pub(super) async fn read(&self, name: &DeclaredName, revision: u64) -> Result<Option<Declaration>, DispatcherError> {
+    pub(super) async fn read(
+        &self,
+        name: &DeclaredName,
+        revision: u64,
+    ) -> Result<Option<Declaration>, DispatcherError> {
         let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(None) };
         let json = store.read_start(&format!("{name}/{revision}"), REVISION_BYTES_MAX).await?;
         json.map(|json| from_json(name, revision, &json)).transpose()

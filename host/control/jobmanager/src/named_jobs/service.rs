@@ -76,8 +76,18 @@ impl NamedJobs {
 }
 
 impl TenantNamedJobs {
+    /// Returns work that outlives its request and that request's token, but not its tenant.
+    pub(super) fn detached<F: Future, W: FnOnce(Self) -> F>(
+        &self,
+        work: W,
+    ) -> impl Future<Output = F::Output> + use<F, W> {
+        let running = self.service.records.mandates.begin(&self.tenant);
+        let work = work(Scoped::new(&self.service, &self.tenant, &running.mandate()));
+        running.run(std::future::pending(), Box::pin(work))
+    }
+
     /// Returns the Dispatcher that runs the tenant's jobs.
     pub fn dispatcher(&self) -> TenantDispatcher {
-        self.service.dispatcher.as_tenant(self.tenant.clone())
+        self.service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate)
     }
 }

@@ -19,6 +19,7 @@ use millrace_types::TenantId;
 use super::revisions::{RevisionFiles, from_json, to_json};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 
@@ -142,10 +143,17 @@ impl<'a> DeclarationStore<'a> {
     ///
     /// # Errors
     /// [`DispatcherError::Unavailable`] if another writer came first, or the storage fails.
-    pub(super) async fn write(&self, name: &DeclaredName, read: u64, next: &Declaration) -> Result<(), DispatcherError> {
+    pub(super) async fn write(
+        &self,
+        mandate: &Mandate,
+        name: &DeclaredName,
+        read: u64,
+        next: &Declaration,
+    ) -> Result<(), DispatcherError> {
         debug_assert!(!next.history.is_partial, "a summary would drop the earlier versions");
         // Old metadata may lack a newer revision.
         self.records.wait_until_current().await?;
+        mandate.check()?;
         if self.in_log().is_none() {
             return self.files.write(name, read + 1, next).await;
         }
@@ -157,7 +165,7 @@ impl<'a> DeclarationStore<'a> {
             self.files.write(name, revision, next).await?;
         }
         let change = TenantChange::SetNamedJob { name: name.to_string(), replaces: read, record };
-        self.records.change_tenant(self.tenant, change).await?;
+        self.records.change_tenant(mandate, self.tenant, change).await?;
 
         // An outcome that a client is told has to survive a restore. The stages before it reach the ledger ahead of
         // the jobs that they start.

@@ -6,7 +6,6 @@ use super::importing::Import;
 use super::store::DeclarationStore;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
-use crate::mandates::check_mandate;
 use crate::named_jobs::service::TenantNamedJobs;
 
 impl TenantNamedJobs {
@@ -46,8 +45,7 @@ impl TenantNamedJobs {
         declaration: &Declaration,
     ) -> Result<(), DispatcherError> {
         let writing = self.service.changes.revisions.of(&self.tenant).read_owned().await;
-        check_mandate()?;
-        let outcome = self.declaration_store().write(name, read, declaration).await;
+        let outcome = self.declaration_store().write(&self.mandate, name, read, declaration).await;
         drop(writing);
 
         // Even a failed write may have left a file.

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::mandates::Mandate;
 use crate::named_jobs::change_markers;
 use crate::named_jobs::service::NamedJobs;
 use crate::named_jobs::store::records_in_force;
@@ -68,7 +69,7 @@ impl NamedJobs {
                 for record in state.jobs(&tenant).filter(|record| record.status.is_terminal()) {
                     let Some(name) = DeclaredName::of_job(&record.submission) else { continue };
                     if !earlier.contains(&record.submission.id) {
-                        Scoped::new(&self, &tenant).settle(name);
+                        Scoped::new(&self, &tenant, &Mandate::CLUSTER).settle(name);
                     }
                     seen.entry(tenant.clone()).or_default().insert(record.submission.id);
                 }
@@ -91,7 +92,7 @@ impl NamedJobs {
         match unfinished_changes(&self.options, &self.records.state()).await {
             Ok(changes) => {
                 for (tenant, name) in changes {
-                    Scoped::new(self, &tenant).settle(name);
+                    Scoped::new(self, &tenant, &Mandate::CLUSTER).settle(name);
                 }
                 true
             }
@@ -115,7 +116,7 @@ impl NamedJobs {
         let mut tenants = tenants_to_import(&self.records.state());
         while !tenants.is_empty() {
             let import = |tenant: TenantId| {
-                let named_jobs = Scoped::new(&self, &tenant);
+                let named_jobs = Scoped::new(&self, &tenant, &Mandate::CLUSTER);
                 async move {
                     if let Err(error) = named_jobs.import_declarations().await {
                         tracing::error!(%tenant, %error, "declarations could not be moved into the metadata yet");

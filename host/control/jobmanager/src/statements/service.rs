@@ -66,11 +66,11 @@ impl Statements {
 
 impl TenantStatements {
     pub(super) fn dispatcher(&self) -> TenantDispatcher {
-        self.service.dispatcher.as_tenant(self.tenant.clone())
+        self.service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate)
     }
 
     pub(super) fn tables(&self) -> TenantTables {
-        Scoped::new(&self.service.tables, &self.tenant)
+        self.sibling(&self.service.tables)
     }
 
     pub(super) fn quota(&self, quota: Quota) -> Option<u64> {

@@ -13,6 +13,7 @@ use super::service::{Statements, TenantStatements};
 use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::results::ResultRows;
+use crate::mandates::Mandate;
 use crate::planning::sql::idle_timeout;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -81,7 +82,7 @@ impl Statements {
             });
 
             for (job, entry) in unread {
-                match self.dispatcher.as_tenant(entry.tenant).cancel(job).await {
+                match self.dispatcher.as_tenant(entry.tenant, &Mandate::CLUSTER).cancel(job).await {
                     Ok(()) => tracing::info!(%job, "a query that nobody reads was cancelled"),
                     Err(error) => tracing::warn!(%job, %error, "a query that nobody reads could not be cancelled"),
                 }

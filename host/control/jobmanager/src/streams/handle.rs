@@ -40,7 +40,7 @@ impl TenantStreams {
 
     /// Returns a stream, which is created if there is none.
     pub async fn stream_to_write(&self, name: &StreamName) -> Result<Arc<Stream>, DispatcherError> {
-        self.service.open_or_create(&self.tenant, name).await
+        self.service.open_or_create(&self.mandate, &self.tenant, name).await
     }
 
     /// Waits until a stream exists.
@@ -51,7 +51,10 @@ impl TenantStreams {
 
     pub async fn set_retention(&self, name: &StreamName, retention_ms: u64) -> Result<(), DispatcherError> {
         let stream = self.stream_to_write(name).await?.id.clone();
-        self.service.records.change_tenant(&self.tenant, TenantChange::SetRetention { stream, retention_ms }).await
+        self.service
+            .records
+            .change_tenant(&self.mandate, &self.tenant, TenantChange::SetRetention { stream, retention_ms })
+            .await
     }
 
     /// Returns a stream's rules. One that does not exist yet has the default ones.
@@ -63,7 +66,10 @@ impl TenantStreams {
 
     pub async fn set_append_rules(&self, name: &StreamName, rules: AppendRules) -> Result<(), DispatcherError> {
         let stream = self.stream_to_write(name).await?.id.clone();
-        self.service.records.change_tenant(&self.tenant, TenantChange::SetAppendRules { stream, rules }).await
+        self.service
+            .records
+            .change_tenant(&self.mandate, &self.tenant, TenantChange::SetAppendRules { stream, rules })
+            .await
     }
 
     /// Lets the jobs that read `events` or write `answers` commit their output early, until the result is dropped.
@@ -72,6 +78,6 @@ impl TenantStreams {
     }
 
     pub async fn delete_stream(&self, name: &StreamName) -> Result<(), DispatcherError> {
-        self.service.delete(&self.tenant, self.stream_id(name)?).await
+        self.service.delete(&self.mandate, &self.tenant, self.stream_id(name)?).await
     }
 }

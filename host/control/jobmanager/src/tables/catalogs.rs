@@ -84,7 +84,7 @@ impl TenantCatalog {
         }
 
         let record = CatalogRecord { revision: listing.revision + 1, json: json.into() };
-        self.service.records.change_tenant(&self.tenant, TenantChange::SetCatalog(record)).await
+        self.service.records.change_tenant(&self.mandate, &self.tenant, TenantChange::SetCatalog(record)).await
     }
 
     /// Copies to the catalog what has to outlast the records of ended jobs. The caller holds the lock.

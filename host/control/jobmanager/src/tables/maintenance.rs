@@ -16,6 +16,7 @@ use super::service::{Tables, TenantTables};
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::mandates::Mandate;
 use crate::planning::planner::Plan;
 use crate::planning::sql::{TABLE_VARIABLE, arguments, catalog_argument};
 use crate::tenancy::visits::Visits;
@@ -44,7 +45,7 @@ impl Tables {
             self.readers.lock().sweep(|tenant| state.knows_tenant(tenant));
 
             for tenant in visits.take(&state) {
-                if TenantTables::new(&self, &tenant).start_round() {
+                if TenantTables::new(&self, &tenant, &Mandate::CLUSTER).start_round() {
                     visits.again_in(&tenant, Duration::ZERO);
                 }
             }

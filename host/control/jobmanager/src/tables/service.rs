@@ -58,14 +58,14 @@ impl Tables {
 
 impl TenantTables {
     pub(crate) fn catalog(&self) -> TenantCatalog {
-        Scoped::new(&self.service.catalogs, &self.tenant)
+        self.sibling(&self.service.catalogs)
     }
 
     pub(super) fn named_jobs(&self) -> TenantNamedJobs {
-        Scoped::new(&self.service.named_jobs, &self.tenant)
+        self.sibling(&self.service.named_jobs)
     }
 
     pub(super) fn dispatcher(&self) -> TenantDispatcher {
-        self.service.dispatcher.as_tenant(self.tenant.clone())
+        self.service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate)
     }
 }

@@ -13,6 +13,7 @@ use millrace_types::{Digest, Role, TenantId, Timestamp, TokenId};
 
 use crate::clock;
 use crate::error::DispatcherError;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::scoped::Scoped;
@@ -145,6 +146,7 @@ impl AccessControl {
     /// [`DispatcherError::Forbidden`] if the token would allow more than the principal may do.
     pub async fn create_token(
         &self,
+        mandate: &Mandate,
         principal: &Principal,
         wanted: NewToken,
     ) -> Result<(String, TokenId, TokenRecord), DispatcherError> {
@@ -168,7 +170,7 @@ impl AccessControl {
         // The admin token of the configuration is not recorded.
         let is_recorded = |id: &TokenId| self.options.admin_token.as_ref().is_none_or(|admin| admin.id() != *id);
         let asked_by = principal.token.filter(is_recorded);
-        self.records.write(Command::AddToken { digest, token: Box::new(record.clone()), asked_by }).await?;
+        self.records.write(mandate, Command::AddToken { digest, token: Box::new(record.clone()), asked_by }).await?;
         Ok((token, digest.into(), record))
     }
 
@@ -185,7 +187,7 @@ impl AccessControl {
         }
         let wanted =
             NewToken { role: Role::Admin, name: FIRST_TOKEN.to_owned(), lifetime_ms: None, scope: TokenScope::Role };
-        self.create_token(&Principal::anonymous(), wanted).await.map(|(token, ..)| Some(token))
+        self.create_token(&Mandate::CLUSTER, &Principal::anonymous(), wanted).await.map(|(token, ..)| Some(token))
     }
 
     /// Revokes a token of the principal's tenant, and with `cascade` all that descend from it. Returns their ids.
@@ -194,6 +196,7 @@ impl AccessControl {
     /// [`DispatcherError::Forbidden`] if the token allows more than the principal may do.
     pub async fn revoke_token(
         &self,
+        mandate: &Mandate,
         principal: &Principal,
         token: TokenId,
         cascade: bool,
@@ -207,9 +210,9 @@ impl AccessControl {
         }
         let is_own = self.records.state().tokens_of(&tenant).any(|(id, _)| id == token);
         if cascade && is_own {
-            return self.revoke_trees(vec![token]).await;
+            return self.revoke_trees(mandate, vec![token]).await;
         }
-        self.records.write(Command::RevokeToken { tenant, token }).await?;
+        self.records.write(mandate, Command::RevokeToken { tenant, token }).await?;
         Ok(vec![token])
     }
 
@@ -219,6 +222,7 @@ impl AccessControl {
     /// If the metadata log cannot record it.
     pub async fn revoke_made_by(
         &self,
+        mandate: &Mandate,
         principal: &Principal,
         creator: Creator,
     ) -> Result<Vec<TokenId>, DispatcherError> {
@@ -231,7 +235,7 @@ impl AccessControl {
         };
         let made = revocable.into_iter().filter(|(_, token)| token.created_by == creator || token.parent == creator);
         let roots = made.map(|(id, _)| id).collect();
-        self.revoke_trees(roots).await
+        self.revoke_trees(mandate, roots).await
     }
 
     fn tokens_of(&self, tenant: &TenantId) -> Vec<(TokenId, Arc<TokenRecord>)> {
@@ -241,8 +245,8 @@ impl AccessControl {
         own.map(|(id, token)| (id, Arc::clone(token))).collect()
     }
 
-    async fn revoke_trees(&self, roots: Vec<TokenId>) -> Result<Vec<TokenId>, DispatcherError> {
-        match self.records.write(Command::RevokeTokenTrees { roots }).await? {
+    async fn revoke_trees(&self, mandate: &Mandate, roots: Vec<TokenId>) -> Result<Vec<TokenId>, DispatcherError> {
+        match self.records.write(mandate, Command::RevokeTokenTrees { roots }).await? {
             Response::Revoked(revoked) => Ok(revoked),
             other => Err(DispatcherError::Internal(format!("revoking tokens was answered with {other:?}"))),
         }

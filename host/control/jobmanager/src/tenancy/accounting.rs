@@ -80,7 +80,7 @@ impl Accounting {
 
 impl TenantAccounting {
     fn quotas(&self) -> TenantQuotas {
-        Scoped::new(&self.service.quotas, &self.tenant)
+        self.sibling(&self.service.quotas)
     }
 
     /// Returns the tenant's usage as recorded in the metadata log.
@@ -124,7 +124,7 @@ impl TenantAccounting {
     /// As [`Self::quota_use`], without looking at the storage: files and savepoints count as they were last measured.
     pub fn quota_use_of(&self, metrics: &ClusterStats) -> BTreeMap<Quota, u64> {
         let service = &self.service;
-        let dispatcher = service.dispatcher.as_tenant(self.tenant.clone());
+        let dispatcher = service.dispatcher.as_tenant(self.tenant.clone(), &self.mandate);
         let jobs = dispatcher.job_records().into_iter().filter(|record| !record.status.is_terminal());
         let views: Vec<JobView> = jobs.map(|record| dispatcher.job_of(&record).view).collect();
         // Instances, memory and state, on each TaskManager.

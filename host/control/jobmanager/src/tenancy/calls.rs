@@ -20,6 +20,7 @@ use crate::error::DispatcherError;
 use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::registry::JobRegistry;
 use crate::job::stream_names::stream_of;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::streams::Streams;
@@ -83,7 +84,9 @@ impl Calls {
                 task.map_or(Ok(()), |task| self.check_named(&tenant, task, &name))?;
                 return self.secret(&tenant, &name).map(LeaderAnswer::Secret);
             }
-            LeaderCall::OpenStream { name } => return bounds(&*self.streams.open_or_create(&tenant, &name).await?),
+            LeaderCall::OpenStream { name } => {
+                return bounds(&*self.streams.open_or_create(&Mandate::CLUSTER, &tenant, &name).await?);
+            }
             LeaderCall::Bounds { stream } => return bounds(&*open(stream).await?),
             LeaderCall::Read { stream, from } => {
                 return Ok(LeaderAnswer::Records(open(stream).await?.wait_and_read(from).await?));

@@ -8,6 +8,7 @@ use millrace_types::Timestamp;
 
 use crate::clock;
 use crate::error::DispatcherError;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::scoped::Scoped;
@@ -49,13 +50,16 @@ impl TenantSecrets {
         let secret = SealedSecret { updated_at: clock::now(), sealed };
         self.service
             .records
-            .change_tenant(&self.tenant, TenantChange::SetSecret { name: name.to_owned(), secret })
+            .change_tenant(&self.mandate, &self.tenant, TenantChange::SetSecret { name: name.to_owned(), secret })
             .await
     }
 
     pub async fn remove_secret(&self, name: &str) -> Result<(), DispatcherError> {
         SecretName::new(name).map_err(DispatcherError::Invalid)?;
-        self.service.records.change_tenant(&self.tenant, TenantChange::RemoveSecret { name: name.to_owned() }).await
+        self.service
+            .records
+            .change_tenant(&self.mandate, &self.tenant, TenantChange::RemoveSecret { name: name.to_owned() })
+            .await
     }
 }
 
@@ -73,7 +77,7 @@ impl Secrets {
                 if let Some(sealed) = keys.seal(&tenant, name, &unsealed.value).filter(|_| !unsealed.is_current) {
                     let change =
                         TenantChange::ResealSecret { name: name.clone(), before: secret.sealed.clone(), sealed };
-                    self.records.change_tenant(&tenant, change).await?;
+                    self.records.change_tenant(&Mandate::CLUSTER, &tenant, change).await?;
                 }
             }
         }

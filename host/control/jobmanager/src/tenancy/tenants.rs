@@ -16,7 +16,7 @@ use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::{DispatcherError, blocking};
-use crate::mandates::Removal;
+use crate::mandates::{Mandate, Removal};
 use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::named_jobs::service::NamedJobs;
@@ -80,6 +80,7 @@ impl Tenants {
     /// [`DispatcherError::Conflict`] if the name is taken.
     pub async fn add_tenant(
         &self,
+        mandate: &Mandate,
         tenant: TenantId,
         overrides: BTreeMap<Quota, Option<u64>>,
     ) -> Result<(), DispatcherError> {
@@ -104,7 +105,7 @@ impl Tenants {
         let quotas: BTreeMap<_, _> = limits.into_iter().filter_map(|(quota, limit)| Some((quota, limit?))).collect();
 
         self.records.wait_until_current().await?;
-        self.records.write(Command::AddTenant { tenant: tenant.clone(), at: clock::now(), quotas }).await?;
+        self.records.write(mandate, Command::AddTenant { tenant: tenant.clone(), at: clock::now(), quotas }).await?;
         self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())
     }
@@ -130,20 +131,25 @@ impl Tenants {
     ///
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant.
-    pub async fn set_suspended(&self, tenant: &TenantId, is_suspended: bool) -> Result<(), DispatcherError> {
-        self.records.change_tenant(tenant, TenantChange::SetSuspended(is_suspended)).await
+    pub async fn set_suspended(
+        &self,
+        mandate: &Mandate,
+        tenant: &TenantId,
+        is_suspended: bool,
+    ) -> Result<(), DispatcherError> {
+        self.records.change_tenant(mandate, tenant, TenantChange::SetSuspended(is_suspended)).await
     }
 
     /// Resumes a tenant, and the named jobs that its suspension stopped. Returns their names without waiting for them.
     ///
     /// # Errors
     /// [`DispatcherError::Conflict`] if some of the jobs cannot resume. Another call retries those.
-    pub async fn resume_with_jobs(&self, tenant: &TenantId) -> Result<Vec<String>, DispatcherError> {
-        self.set_suspended(tenant, false).await?;
+    pub async fn resume_with_jobs(&self, mandate: &Mandate, tenant: &TenantId) -> Result<Vec<String>, DispatcherError> {
+        self.set_suspended(mandate, tenant, false).await?;
 
         let mut resumed = Vec::new();
         let mut failures = Vec::new();
-        for (job, outcome) in Scoped::new(&self.named_jobs, tenant).resume_named_jobs().await? {
+        for (job, outcome) in Scoped::new(&self.named_jobs, tenant, mandate).resume_named_jobs().await? {
             match outcome {
                 Ok(()) => resumed.push(job.name),
                 Err(error) => failures.push(format!("{}: {error}", job.name)),
@@ -164,21 +170,26 @@ impl Tenants {
     ///
     /// # Errors
     /// [`DispatcherError::Conflict`] if it has uploaded bundles, unfinished jobs or tables.
-    pub async fn remove_tenant(&self, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
+    pub async fn remove_tenant(&self, mandate: &Mandate, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
         // A removal that is going to be rejected must not disturb the tenant's requests.
         if !self.is_removable(&tenant) {
-            return self.remove(tenant, false).await;
+            return self.remove(mandate, tenant, false).await;
         }
-        self.check_no_tables(&tenant, &TenantTables::new(&self.tables, &tenant))?;
+        self.check_no_tables(&tenant, &TenantTables::new(&self.tables, &tenant, mandate))?;
 
-        let removal = self.records.mandates.begin_removal(&tenant);
+        let removal = self.records.mandates.begin_removal(&tenant, mandate);
         await_idle(&removal).await?;
-        self.remove(tenant, false).await
+        self.remove(mandate, tenant, false).await
     }
 
-    async fn remove(&self, tenant: TenantId, is_purge: bool) -> Result<Vec<String>, DispatcherError> {
+    async fn remove(
+        &self,
+        mandate: &Mandate,
+        tenant: TenantId,
+        is_purge: bool,
+    ) -> Result<Vec<String>, DispatcherError> {
         self.records.wait_until_current().await?;
-        let tables = TenantTables::new(&self.tables, &tenant);
+        let tables = TenantTables::new(&self.tables, &tenant, mandate);
         let mut lock = tables.catalog().lock().await;
         Box::pin(tables.clean_up_until(&mut lock, |catalog| catalog.retired.is_empty())).await?;
 
@@ -192,10 +203,10 @@ impl Tenants {
             for warning in &warnings {
                 tracing::warn!(%tenant, "{warning}");
             }
-            self.delete_bundles(&tenant).await?;
+            self.delete_bundles(mandate, &tenant).await?;
         }
 
-        self.forget_tenant(tenant).await?;
+        self.forget_tenant(mandate, tenant).await?;
         Ok(warnings)
     }
 
@@ -223,16 +234,18 @@ impl Tenants {
     }
 
     /// Also deletes the bundles that the tenant's catalog needs.
-    async fn delete_bundles(&self, tenant: &TenantId) -> Result<(), DispatcherError> {
-        for bundle in self.dispatcher.as_tenant(tenant.clone()).bundles() {
-            self.records.write(Command::RemoveBundle { tenant: tenant.clone(), bundle: bundle.id.clone() }).await?;
+    async fn delete_bundles(&self, mandate: &Mandate, tenant: &TenantId) -> Result<(), DispatcherError> {
+        for bundle in self.dispatcher.as_tenant(tenant.clone(), mandate).bundles() {
+            self.records
+                .write(mandate, Command::RemoveBundle { tenant: tenant.clone(), bundle: bundle.id.clone() })
+                .await?;
         }
         Ok(())
     }
 
-    async fn forget_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+    async fn forget_tenant(&self, mandate: &Mandate, tenant: TenantId) -> Result<(), DispatcherError> {
         self.meters.write_tenant(&tenant).await;
-        self.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
+        self.records.write(mandate, Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
         for id in self.gateways.by_id().into_keys() {
             self.tell_of_removal(&id, &tenant).await;
         }
@@ -245,7 +258,7 @@ impl Tenants {
             tracing::warn!(%tenant, %error, "a removed tenant's logs could not be deleted: purge the tenant");
         }
         if matches!(has_data(&self.options, &tenant).await, Ok(false)) {
-            self.records.write(Command::TenantPurged { tenant }).await?;
+            self.records.write(mandate, Command::TenantPurged { tenant }).await?;
         }
         Ok(())
     }
@@ -285,30 +298,30 @@ impl Tenants {
     ///
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant, and nothing is left of one.
-    pub async fn purge_tenant(&self, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
+    pub async fn purge_tenant(&self, mandate: &Mandate, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
         let is_removed = self.records.state().has_leftovers(&tenant);
         if !is_removed {
             // This also rejects the default tenant, before any of its requests is ended.
-            self.set_suspended(&tenant, true).await?;
+            self.set_suspended(mandate, &tenant, true).await?;
         }
 
         // Some work waits for a job, and some may have been storing a new job just now.
-        let removal = self.records.mandates.begin_removal(&tenant);
-        let dispatcher = self.dispatcher.as_tenant(tenant.clone());
+        let removal = self.records.mandates.begin_removal(&tenant, mandate);
+        let dispatcher = self.dispatcher.as_tenant(tenant.clone(), mandate);
         end_jobs(&dispatcher).await?;
         await_idle(&removal).await?;
 
         let mut warnings = Vec::new();
         if !is_removed {
             end_jobs(&dispatcher).await?;
-            self.delete_bundles(&tenant).await?;
-            warnings = self.remove(tenant.clone(), true).await?;
+            self.delete_bundles(mandate, &tenant).await?;
+            warnings = self.remove(mandate, tenant.clone(), true).await?;
         }
         // A second purge must not delete the data of a tenant that got the name after the first.
         let _turn = self.purging.lock().await;
         if self.records.state().has_leftovers(&tenant) {
             delete_data(&self.options, &tenant).await?;
-            self.records.write(Command::TenantPurged { tenant }).await?;
+            self.records.write(mandate, Command::TenantPurged { tenant }).await?;
         }
         Ok(warnings)
     }
@@ -317,8 +330,8 @@ impl Tenants {
     ///
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is none.
-    pub async fn forget_usage(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        self.records.write(Command::ForgetUsage { tenant }).await?;
+    pub async fn forget_usage(&self, mandate: &Mandate, tenant: TenantId) -> Result<(), DispatcherError> {
+        self.records.write(mandate, Command::ForgetUsage { tenant }).await?;
         Ok(())
     }
 
@@ -326,8 +339,13 @@ impl Tenants {
     ///
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant.
-    pub async fn set_grants(&self, tenant: &TenantId, grants: Grants) -> Result<(), DispatcherError> {
-        self.records.change_tenant(tenant, TenantChange::SetGrants(grants)).await
+    pub async fn set_grants(
+        &self,
+        mandate: &Mandate,
+        tenant: &TenantId,
+        grants: Grants,
+    ) -> Result<(), DispatcherError> {
+        self.records.change_tenant(mandate, tenant, TenantChange::SetGrants(grants)).await
     }
 
     /// Changes a tenant's quotas; `None` removes a limit.
@@ -336,10 +354,11 @@ impl Tenants {
     /// [`DispatcherError::NotFound`] if there is no such tenant.
     pub async fn set_quotas(
         &self,
+        mandate: &Mandate,
         tenant: TenantId,
         quotas: BTreeMap<Quota, Option<u64>>,
     ) -> Result<(), DispatcherError> {
-        self.records.write(Command::SetQuotas { tenant: tenant.clone(), quotas }).await?;
+        self.records.write(mandate, Command::SetQuotas { tenant: tenant.clone(), quotas }).await?;
         self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())
     }

@@ -150,7 +150,12 @@ pub(crate) async fn begin_epoch(
 
 /// Catches up after an explicit restore, and returns the start of the new era. What is left of the old group finds that
 /// era in the ledger, and does not lead.
-async fn restore(options: &JobManagerOptions, own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> Result<LeaderEpoch, DispatcherError> {
+async fn restore(
+    options: &JobManagerOptions,
+    own: &MetadataHandle,
+    blobs: &BlobStore,
+    ledger: &Contents,
+) -> Result<LeaderEpoch, DispatcherError> {
     tracing::warn!("the metadata was restored: jobs resume from their newest checkpoints");
     let state = own.state();
     if ledger.listing.names.is_empty() && state.unfinished_jobs().next().is_some() {

@@ -19,6 +19,7 @@ use crate::error::DispatcherError;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::run_settings::RunSettings;
 use crate::job_master::launcher::Launcher;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::instance_quotas::InstanceQuotas;
@@ -117,7 +118,7 @@ pub(super) async fn end(
     let job = record.submission.id;
     let command = Command::SetJobStatus { tenant: tenant.clone(), job, status, at: clock::now(), failure };
     // The loop ends with the tenure if the group does not recover.
-    while let Err(error) = records.write(command.clone()).await {
+    while let Err(error) = records.write(&Mandate::CLUSTER, command.clone()).await {
         tracing::error!(%job, %error, "a job's final status could not be stored");
         if matches!(error, MetadataError::Rejected(_)) {
             return;
