@@ -6,6 +6,7 @@ mod draining;
 pub(crate) mod group;
 mod health;
 mod kubernetes;
+mod named_jobs;
 mod native;
 mod own_storage;
 mod partitions;

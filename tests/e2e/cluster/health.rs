@@ -2,12 +2,11 @@
 
 use std::os::unix::fs::symlink;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use millrace_client::{Client, ClientOptions};
 use millrace_test_http::{Bucket, Server, Trouble, response};
 use millrace_test_servers::{S3Server, free_address};
 use millrace_tests::cluster::Cluster;
-use millrace_tests::native_bundle::write_bundle;
 use millrace_tests::process::run_to_end;
 use millrace_tests::processes::Processes;
 use millrace_tests::query::Query;
@@ -26,7 +25,7 @@ fn storage_on(s3: &S3Server) -> Vec<String> {
     ]
 }
 
-fn standalone_on(bucket: &Bucket, folder: &std::path::Path) -> Result<Cluster> {
+pub(super) fn standalone_on(bucket: &Bucket, folder: &std::path::Path) -> Result<Cluster> {
     let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
     let options = [
         "-Dhigh-availability.storageDir=s3://bucket/cluster",
@@ -72,44 +71,17 @@ async fn requests_for_a_status_say_that_the_storage_is_down_instead_of_waiting_f
     let options = storage_on(&s3);
     let cluster = Cluster::start(folder.path(), &options.iter().map(String::as_str).collect::<Vec<_>>())?;
     let address = cluster.address();
-    let deployments = format!("http://{}/deployments", address.trim_start_matches("http://"));
+    let savepoints = format!("http://{}/savepoints", address.trim_start_matches("http://"));
 
     s3.freeze()?;
-    let answer = reqwest::get(&deployments).await?;
+    let answer = reqwest::get(&savepoints).await?;
     assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert!(answer.text().await?.contains("the leader cannot use the storage"));
     wait_for_status(&address, "storage FAILS").await?;
 
     s3.thaw()?;
-    assert_eq!(reqwest::get(&deployments).await?.status(), StatusCode::OK);
+    assert_eq!(reqwest::get(&savepoints).await?.status(), StatusCode::OK);
     Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stalled_write_does_not_bring_back_a_removed_deployment() -> Result<()> {
-    let bucket = Bucket::start().await;
-    let folder = tempfile::tempdir()?;
-    let cluster = standalone_on(&bucket, folder.path())?;
-    let address = cluster.address();
-    let millrace = |arguments: &[&str]| {
-        let (has_succeeded, output) = run_to_end(&[arguments, &["-m", &address]].concat())?;
-        ensure!(has_succeeded, "{arguments:?}: {output}");
-        Ok(output)
-    };
-
-    let graph = "[graph.nodes.from]\nnative-source = { connector = \"datagen\", options = { rows-per-second = 1 } }\n\
-         [graph.nodes.to]\nnative-sink = { connector = \"print\" }\n\
-         [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"forward\"\nformat = \"raw\"\n";
-    let bundle = write_bundle(folder.path(), graph)?;
-    let deploy = ["deploy", "numbers", bundle.to_str().context("a path")?];
-
-    bucket.disturb_once("PUT", "/declarations/", Trouble::Stall);
-    millrace(&deploy)?;
-    millrace(&["deployments", "remove", "numbers"])?;
-    assert_eq!(bucket.apply_stalled(), 1);
-
-    assert_eq!(cluster.client.deployments().await?.deployments, []);
-    millrace(&deploy).map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,7 +92,7 @@ async fn requests_for_a_status_are_answered_while_the_storage_throttles() -> Res
     let address = cluster.address();
 
     bucket.disturb(|_| Some(Trouble::error(503, "SlowDown")));
-    let answer = reqwest::get(format!("http://{}/deployments", address.trim_start_matches("http://"))).await?;
+    let answer = reqwest::get(format!("http://{}/savepoints", address.trim_start_matches("http://"))).await?;
     assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
     let reason = answer.text().await?;
     assert!(reason.contains("throttl"), "{reason}");

@@ -1,5 +1,6 @@
 //! The blob store.
 
+mod copies;
 mod ledger;
 mod runtimes;
 
@@ -186,7 +187,7 @@ impl BlobStore {
     /// # Errors
     /// [`StorageError::Missing`], [`StorageError::Corrupt`] or [`StorageError::Read`].
     pub async fn get(&self, key: &BlobKey) -> Result<Bytes, StorageError> {
-        self.read_verified(&self.path(key), self.name(key), key.digest).await
+        self.read_verified(&self.locate(key).await?, self.name(key), key.digest).await
     }
 
     async fn read_verified(
@@ -209,7 +210,7 @@ impl BlobStore {
     /// # Errors
     /// [`StorageError::Read`].
     pub async fn contains(&self, key: &BlobKey) -> Result<bool, StorageError> {
-        match self.store.head(&self.path(key)).await {
+        match self.store.head(&self.locate(key).await?).await {
             Ok(_) => Ok(true),
             Err(object_store::Error::NotFound { .. }) => Ok(false),
             Err(cause) => Err(StorageError::Read { blob: self.name(key), cause: Box::new(cause) }),
@@ -262,12 +263,15 @@ impl BlobStore {
     /// Deletes a blob. A missing blob is not an error.
     ///
     /// # Errors
-    /// [`StorageError::Delete`].
+    /// [`StorageError::Read`] or [`StorageError::Delete`].
     pub async fn delete(&self, key: &BlobKey) -> Result<(), StorageError> {
-        match self.store.delete(&self.path(key)).await {
-            Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
-            Err(cause) => Err(StorageError::Delete { blob: self.name(key), cause: Box::new(cause) }),
+        for path in self.copies(key).await?.into_iter().chain([self.path(key)]) {
+            match self.store.delete(&path).await {
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(cause) => return Err(StorageError::Delete { blob: self.name(key), cause: Box::new(cause) }),
+            }
         }
+        Ok(())
     }
 
     /// Lists a tenant's blobs of one kind, in the order of their digests. Skips other files in the folder.
@@ -280,9 +284,13 @@ impl BlobStore {
         let objects = self.store.list(Some(&folder)).try_collect::<Vec<_>>().await;
         let prefix = self.location.join(&format!("{tenant}/{}", kind.folder())).to_string();
         let objects = objects.map_err(|cause| StorageError::List { prefix, cause: Box::new(cause) })?;
-        let digests = objects.iter().filter_map(|object| object.location.filename()?.parse::<Digest>().ok());
+        let digests = objects.iter().filter_map(|object| {
+            let name = object.location.prefix_match(&folder)?.next()?;
+            name.as_ref().trim_end_matches(copies::SUFFIX).parse::<Digest>().ok()
+        });
         let mut keys: Vec<BlobKey> = digests.map(|digest| BlobKey { tenant: tenant.clone(), kind, digest }).collect();
         keys.sort();
+        keys.dedup();
         Ok(keys)
     }
 

@@ -30,6 +30,8 @@ impl ProtocolVersion {
     pub const STORAGE_WRITES: Self = Self(18);
     /// From this version on, the metadata has the declarations of named jobs.
     pub const NAMED_JOBS: Self = Self(19);
+    /// From this version on, a blob in S3 has a name that is never used again.
+    pub const BLOB_COPIES: Self = Self(19);
 }
 
 impl fmt::Display for ProtocolVersion {

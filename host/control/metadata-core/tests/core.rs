@@ -9,6 +9,8 @@ mod catching_up;
 mod commands;
 #[path = "core/many_tenants.rs"]
 mod many_tenants;
+#[path = "core/named_jobs.rs"]
+mod named_jobs;
 #[path = "core/properties.rs"]
 mod properties;
 #[path = "core/sparing.rs"]

@@ -21,7 +21,7 @@ const INSTALLED: &str = "installed";
 /// A runtime in the blob store. Runtimes are ordered from oldest to newest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StoredRuntime {
-    /// Counts the installations. The highest number of each language is its current runtime.
+    /// Rises with each installation. The highest number of each language is its current runtime.
     pub number: u64,
     pub language: Runtime,
     pub sdk_version: SdkVersion,

@@ -74,7 +74,9 @@ impl TenantDispatcher {
         }
 
         // An entry begins with its time, in a form that sorts chronologically.
-        let since = since.rfc3339();
+        // A write for a purged tenant of the same name may have arrived late.
+        let added_at = self.services.records.state().tenant(&self.tenant).map(|record| record.added_at);
+        let since = since.max(added_at.unwrap_or_default()).rfc3339();
         let mut kept = kept_or_warning(kept, &mut live)?;
         kept.retain(|entry| entry.text >= since);
         Ok(combine(&kept, &live))

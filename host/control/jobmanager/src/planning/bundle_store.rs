@@ -12,7 +12,9 @@ use millrace_metadata::MetadataHandle;
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{Charge, CompileUrgency, CompiledComponent, Purpose, Sandbox, is_program};
 use millrace_storage::{BlobStore, Bundle, BundleLimits, Manifest, StorageError, read_manifest};
-use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId, Warning};
+use millrace_types::{
+    BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, ProtocolVersion, TenantId, Warning,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{DispatcherError, blocking, lost_task};
@@ -54,7 +56,10 @@ impl BundleStore {
     }
 
     pub(crate) async fn store(&self, key: &BlobKey, bytes: Bytes) -> Result<(), StorageError> {
-        self.blobs.put_as(key, bytes).await
+        if self.metadata.state().version() < ProtocolVersion::BLOB_COPIES {
+            return self.blobs.put_as(key, bytes).await;
+        }
+        self.blobs.put_copy(key, rand::random(), bytes).await
     }
 
     /// Removes the files of writers that were killed. Returns how many there were.

@@ -9,9 +9,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use millrace_storage::{BlobStore, Component, Runtime, SdkVersion, StoredRuntime};
-use millrace_types::Digest;
+use millrace_types::{Digest, Timestamp};
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
+use crate::clock;
 use crate::error::{DispatcherError, blocking};
 use crate::records::Records;
 
@@ -60,7 +61,7 @@ impl RuntimeStore {
         component: Component,
     ) -> Result<StoredRuntime, DispatcherError> {
         let mut known = self.known.lock().await;
-        let runtime = next_runtime(&self.listed(&mut known).await?, language, sdk_version, &component);
+        let runtime = next_runtime(&self.listed(&mut known).await?, language, sdk_version, &component, clock::now());
         self.store(&mut known, &runtime, component).await?;
         Ok(runtime)
     }
@@ -118,8 +119,10 @@ impl RuntimeStore {
         let Some(component) = blocking(move || Ok(read_shipped(find, language))).await? else { return Ok(()) };
 
         if current.is_none_or(|current| current.digest != component.digest || current.sdk_version != sdk_version) {
-            let runtime =
-                StoredRuntime { is_shipped: true, ..next_runtime(&stored, language, sdk_version, &component) };
+            let runtime = StoredRuntime {
+                is_shipped: true,
+                ..next_runtime(&stored, language, sdk_version, &component, clock::now())
+            };
             self.store(known, &runtime, component).await?;
         }
         known.compared.insert(language);
@@ -161,9 +164,12 @@ fn next_runtime(
     language: Runtime,
     sdk_version: SdkVersion,
     component: &Component,
+    now: Timestamp,
 ) -> StoredRuntime {
+    // A failed installation may still arrive. The clock gives it a lower number than those that follow it.
+    let after_newest = stored.last().map_or(1, |newest| newest.number.saturating_add(1));
     StoredRuntime {
-        number: stored.last().map_or(1, |newest| newest.number.saturating_add(1)),
+        number: after_newest.max(now.0),
         language,
         sdk_version,
         is_shipped: false,
@@ -202,10 +208,21 @@ mod tests {
         let mut stored = Vec::new();
         for (language, content) in installations {
             let component = Component::new(Bytes::from(content));
-            stored.push(next_runtime(&stored, language, SdkVersion::of_this_release(), &component));
+            stored.push(next_runtime(&stored, language, SdkVersion::of_this_release(), &component, Timestamp(0)));
         }
 
         assert_eq!(unused(&stored, &BTreeSet::from([stored[1].digest])), stored[1..3]);
         assert_eq!(unused(&stored, &BTreeSet::new()), stored[1..4]);
+    }
+
+    #[test]
+    fn a_failed_installation_that_arrives_late_does_not_replace_a_later_one() {
+        let install = |content: &'static str, at| {
+            let component = Component::new(Bytes::from(content));
+            next_runtime(&[], Runtime::Python, SdkVersion::of_this_release(), &component, Timestamp(at))
+        };
+        for (failed, later) in [("a", "b"), ("b", "a")] {
+            assert!(install(failed, 1_000) < install(later, 2_000));
+        }
     }
 }
