@@ -80,7 +80,11 @@ async fn a_stalled_deletion_does_not_hit_code_that_was_uploaded_again() -> Resul
         .upload(&Pipe::new(("datagen", "rows-per-second = 1"), ("discard", "")).write(folder.path())?)
         .await?;
 
-    bucket.disturb_once("DELETE", "/bundles/", Trouble::Stall);
+    let mut stall = Some(Trouble::Stall);
+    bucket.disturb(move |request| {
+        let is_in_bulk = request.is("POST", "delete") && String::from_utf8_lossy(&request.body).contains("/bundles/");
+        stall.take_if(|_| is_in_bulk || request.is("DELETE", "/bundles/"))
+    });
     cluster.client.delete_bundle(&upload).await?;
     deploy(&cluster.address(), folder.path(), "numbers", 1)?;
     millrace(&cluster.address(), &["deployments", "pause", "numbers"])?;

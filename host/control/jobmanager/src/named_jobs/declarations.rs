@@ -24,7 +24,7 @@ use crate::tenancy::access::Principal;
 const DECLARATIONS_MAX: usize = 1_000;
 
 /// Size of a tenant's declarations in the metadata, from which on no version may grow. Every JobManager has them in memory.
-const DECLARED_BYTES_MAX: usize = 64 << 20;
+const DECLARED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Number of tries to store a change while others write the same declaration.
 const TRIES_MAX: u32 = 4;
