@@ -16,6 +16,7 @@ mod operator;
 mod options;
 mod outgoing;
 mod quotas;
+mod server_paths;
 mod signing_up;
 mod tenants;
 mod tokens;

@@ -2,6 +2,7 @@
 
 mod applications;
 mod bad_requests;
+mod error_codes;
 mod events;
 mod flink_clients;
 mod forms;

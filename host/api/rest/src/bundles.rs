@@ -22,6 +22,7 @@ use serde::Deserialize;
 use crate::answer::Accepted;
 use crate::audit::Audit;
 use crate::body::Body;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::form::Form;
 use crate::openapi::{delete, get, post};
@@ -216,6 +217,7 @@ async fn plan_post(
 /// `POST /jars/:id/run`.
 async fn run(
     Tenant(tenant): Tenant,
+    client: Client,
     audit: Audit,
     Path(id): Path<String>,
     Query(query): Query<RunQuery>,
@@ -229,7 +231,7 @@ async fn run(
     Ok(Json(RunResponse {
         jobid: job.to_string(),
         application_id: job.to_string(),
-        warnings: Warning::texts(&warnings),
+        warnings: client.warnings(&warnings),
         warning_codes: Warning::codes(&warnings),
     }))
 }

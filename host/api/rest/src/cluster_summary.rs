@@ -14,6 +14,7 @@ use millrace_metadata_core::TenantUsage;
 use millrace_rest_api::{ClusterSummary, TenantDeployment, TenantLoad};
 use millrace_types::{Failure, JobStatus, TenantId, Timestamp, Usage};
 
+use crate::client::Client;
 use crate::deployments::{health, views};
 use crate::error::RestError;
 use crate::openapi::get;
@@ -45,7 +46,7 @@ struct Suspect {
 }
 
 /// `GET /cluster/summary`.
-async fn summary(State(state): State<RestState>) -> Result<Json<ClusterSummary>, RestError> {
+async fn summary(State(state): State<RestState>, client: Client) -> Result<Json<ClusterSummary>, RestError> {
     let stats = state.services.dispatcher.recent_stats().await;
     let mut suspects = Vec::new();
     let mut loads = Vec::new();
@@ -62,7 +63,7 @@ async fn summary(State(state): State<RestState>) -> Result<Json<ClusterSummary>,
 
     suspects.sort_by_key(|suspect| (suspect.has_ended, Reverse(suspect.submitted_at)));
     let unchecked = suspects.len().saturating_sub(READS_MAX);
-    let reads = stream::iter(suspects).take(READS_MAX).map(|suspect| confirm(&state, suspect, &stats));
+    let reads = stream::iter(suspects).take(READS_MAX).map(|suspect| confirm(&state, client, suspect, &stats));
     let confirmed: Vec<_> = reads.buffered(READS_AT_ONCE).try_collect().await?;
 
     Ok(Json(ClusterSummary {
@@ -134,6 +135,7 @@ async fn looks_unhealthy(state: &RestState, tenant: &TenantNamedJobs, job: &JobI
 
 async fn confirm(
     state: &RestState,
+    client: Client,
     Suspect { tenant, name, .. }: Suspect,
     stats: &ClusterStats,
 ) -> Result<Option<TenantDeployment>, RestError> {
@@ -145,6 +147,6 @@ async fn confirm(
     };
 
     let warnings = health::of_deployment(state, &named_jobs, &declaration, stats).await;
-    let deployment = views::deployment(&named_jobs, &name, &declaration, &warnings, stats);
+    let deployment = views::deployment_for(client, &named_jobs, &name, &declaration, &warnings, stats);
     Ok(deployment.is_unhealthy().then(|| TenantDeployment { tenant: tenant.to_string(), deployment }))
 }

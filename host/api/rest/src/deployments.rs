@@ -18,6 +18,7 @@ use millrace_types::Warning;
 use self::outcome::{Changed, WaitQuery};
 use crate::audit::Audit;
 use crate::body::Body;
+use crate::client::Client;
 use crate::deployment_name::Named;
 use crate::error::RestError;
 use crate::openapi::{delete, get, post};
@@ -51,13 +52,14 @@ type Answer<T> = Result<Json<T>, RestError>;
 async fn details(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
+    client: Client,
     Named(name): Named,
 ) -> Answer<DeploymentInfo> {
     let declaration = tenant.deployment(&name).await?;
     let stats = state.services.dispatcher.recent_stats().await;
 
     let warnings = health::of_deployment(&state, &tenant, &declaration, &stats).await;
-    Ok(Json(views::deployment(&tenant, &name, &declaration, &warnings, &stats)))
+    Ok(Json(views::deployment_for(client, &tenant, &name, &declaration, &warnings, &stats)))
 }
 
 /// `GET /deployments/:name/versions`.
@@ -75,6 +77,7 @@ async fn versions(
 async fn version(
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
     Path((_, number)): Path<(String, String)>,
 ) -> Answer<DeploymentVersion> {
@@ -93,7 +96,7 @@ async fn version(
     version.files = dispatcher.files_of(&entry.version.bundle).await.ok();
     if let Some(run) = declaration.running().filter(|_| version.current) {
         let warnings = dispatcher.warnings_after_change(run.job, entry.change).await.unwrap_or_default();
-        version.warnings = Warning::texts(&warnings);
+        version.warnings = client.warnings(&warnings);
         version.warning_codes = Warning::codes(&warnings);
     }
     Ok(Json(version))
@@ -131,6 +134,7 @@ async fn deploy(
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     audit: Audit,
+    client: Client,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
     form: VersionForm,
@@ -142,7 +146,7 @@ async fn deploy(
     audit.name("bundle", change.declaration.history.pending().map(|entry| &entry.version.bundle));
 
     change.warnings.extend(warnings);
-    Changed::of(&state, &tenant, &name, change, query).await
+    Changed::of(&state, client, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/rollback`.
@@ -150,6 +154,7 @@ async fn rollback(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
     Body(request): Body<RollbackRequest>,
@@ -157,7 +162,7 @@ async fn rollback(
     let allow_non_restored_state = request.allow_non_restored_state.unwrap_or(false);
     let goal = Goal::RollBack { number: request.version, allow_non_restored_state };
     let change = tenant.change_deployment(&name, goal, &user).await?;
-    Changed::of(&state, &tenant, &name, change, query).await
+    Changed::of(&state, client, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/pause`.
@@ -165,11 +170,12 @@ async fn pause(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Pause, &user).await?;
-    Changed::of(&state, &tenant, &name, change, query).await
+    Changed::of(&state, client, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/resume`.
@@ -177,11 +183,12 @@ async fn resume(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Resume, &user).await?;
-    Changed::of(&state, &tenant, &name, change, query).await
+    Changed::of(&state, client, &tenant, &name, change, query).await
 }
 
 /// `DELETE /deployments/:name`.
@@ -189,9 +196,10 @@ async fn remove(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Remove, &user).await?;
-    Changed::of(&state, &tenant, &name, change, query).await
+    Changed::of(&state, client, &tenant, &name, change, query).await
 }

@@ -15,6 +15,7 @@ use aide::axum::ApiRouter;
 use axum::extract::State;
 
 use crate::answer::EventStream;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::jobs::job_of;
 use crate::openapi::get;
@@ -38,14 +39,15 @@ async fn cluster(State(state): State<RestState>, Tenant(tenant): Tenant) -> Resu
 async fn job(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
+    client: Client,
     Path(id): Path<String>,
 ) -> Result<EventStream, RestError> {
     let job = job_of(&tenant, &id)?.view.job;
-    listen(&state, Topic::Job(tenant.tenant().clone(), job))
+    listen(&state, Topic::Job(tenant.tenant().clone(), job, client))
 }
 
 fn listen(state: &RestState, topic: Topic) -> Result<EventStream, RestError> {
-    let (Topic::Cluster(tenant) | Topic::Job(tenant, _)) = &topic;
+    let (Topic::Cluster(tenant) | Topic::Job(tenant, ..)) = &topic;
     let share = state.limits.listeners.try_take(tenant, 1)?;
     Ok(state.events.listen(topic, share, |topic, pictures| {
         state.services.spawn(topic::look_at(topic, state.clone(), pictures));

@@ -19,18 +19,19 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::uri::PathAndQuery;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, Uri, header};
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
 use millrace_http::Relay;
 use millrace_jobmanager::{Group, Lead, MemoryBudget, Purpose, Services};
-use millrace_types::LeaderEpoch;
+use millrace_types::{LeaderEpoch, TenantId};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tower::ServiceExt;
 
 use crate::cors::CrossOrigin;
-use crate::error::RestError;
+use crate::error::{RestError, word_for_client};
 use crate::events::hub::Hub;
 use crate::group::group_info;
 use crate::limits::Limits;
@@ -122,7 +123,7 @@ impl Gate {
 
     /// Returns a router that accepts all paths.
     pub(crate) fn router(self) -> Router {
-        Router::new().fallback(answer).with_state(self)
+        Router::new().fallback(answer).layer(from_fn(word_for_client)).with_state(self)
     }
 
     pub(crate) fn limits(&self) -> &Limits {
@@ -198,7 +199,12 @@ impl Gate {
                 problem = self.storage_outage(), if may_wait_for_storage => {
                     // Without `Retry-After`, so that a client shows the reason instead of waiting for the outage to end.
                     let text = format!("the leader cannot use the storage ({problem}); `millrace list` still shows the jobs");
-                    return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text).into_response();
+                    let mut error = RestError::new(StatusCode::SERVICE_UNAVAILABLE, text);
+                    // The caller is not known here.
+                    if self.options.authentication {
+                        error = error.hiding(&services.server_paths(&TenantId::default_tenant()));
+                    }
+                    return error.into_response();
                 }
             }
         } else {

@@ -18,6 +18,7 @@ use serde::Deserialize;
 
 use crate::answer::Accepted;
 use crate::bundles::capability_names;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::openapi::{get, patch};
 use crate::path::{Path, Query, cannot_resolve, path_parameter, query_parameter};
@@ -223,6 +224,7 @@ async fn config(Tenant(tenant): Tenant, Caller(caller): Caller, Path(id): Path<S
 /// `GET /jobs/:id/exceptions`.
 pub(crate) async fn exceptions(
     Tenant(tenant): Tenant,
+    client: Client,
     Path(id): Path<String>,
     Query(query): Query<ExceptionsQuery>,
 ) -> Answer<JobExceptions> {
@@ -234,7 +236,7 @@ pub(crate) async fn exceptions(
     let history = &job.view.exceptions;
     let all = history.entries.iter().filter(|_| !asks_for_labels);
     let truncated = history.truncated || all.clone().count() > max;
-    let entries = all.take(max).map(|entry| exception(&tenant, &job, entry)).collect();
+    let entries = all.take(max).map(|entry| exception(&tenant, client.for_job(&job), &job, entry)).collect();
     Ok(Json(JobExceptions { exception_history: ExceptionHistory { entries, truncated } }))
 }
 
@@ -249,10 +251,10 @@ pub(crate) struct ExceptionsQuery {
     failure_label_filter: Option<String>,
 }
 
-fn exception(tenant: &TenantDispatcher, job: &JobInfo, entry: &Exception) -> ExceptionEntry {
+fn exception(tenant: &TenantDispatcher, client: Client, job: &JobInfo, entry: &Exception) -> ExceptionEntry {
     ExceptionEntry {
         exception_name: entry.failure.kind.code().to_owned(),
-        stacktrace: tenant.explained_failure(job, entry).to_string(),
+        stacktrace: client.advise(&tenant.explained_failure(job, entry).to_string(), entry.failure.remedy_codes),
         remedy_codes: entry.failure.remedy_codes.names(),
         timestamp: millis(entry.at),
         first_timestamp: millis(entry.first_at()),
@@ -261,7 +263,7 @@ fn exception(tenant: &TenantDispatcher, job: &JobInfo, entry: &Exception) -> Exc
         task_name: entry.execution_name(),
         endpoint: entry.task_manager.as_ref().map(ToString::to_string),
         task_manager_id: entry.task_manager.as_ref().map(ToString::to_string),
-        concurrent_exceptions: entry.concurrent.iter().map(|entry| exception(tenant, job, entry)).collect(),
+        concurrent_exceptions: entry.concurrent.iter().map(|entry| exception(tenant, client, job, entry)).collect(),
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - Every handler gets its services as seen by one tenant; resources of other tenants are answered with 404.
-//! - Paths work with and without `/v1`. Every error is `{"errors": [...]}`; a client's mistake is never a 500.
+//! - Paths work with and without `/v1`. Every error is `{"errors": [...], "code": ...}`; a client's mistake is
+//!   never a 500.
 //! - Handlers are stateless: they query a service and format the result. Only [`events`] remembers the data that
 //!   it has sent.
 
@@ -17,6 +18,7 @@ mod body;
 mod bundles;
 mod checkpoint_stats;
 mod checkpoints;
+mod client;
 mod cluster;
 mod cluster_summary;
 mod connections;
@@ -38,6 +40,7 @@ pub mod fuzzing;
 mod gate;
 mod group;
 mod gzip;
+mod hiding;
 mod jobs;
 mod limits;
 mod logs;

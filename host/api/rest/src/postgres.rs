@@ -23,7 +23,7 @@ use crate::error::RestError;
 use crate::gate::Gate;
 use crate::limits::Share;
 use crate::state::RestState;
-use crate::tenant::{check_rate, loses_access, viewer};
+use crate::tenant::{check_rate, hidden_from, loses_access, viewer};
 
 /// How long a statement is repeated while there is no leader, or no room for it.
 const RETRYING_MAX: Duration = Duration::from_secs(15);
@@ -114,7 +114,7 @@ impl RestClient {
             return Ok(body);
         }
 
-        let reason = serde_json::from_slice(&body).ok().and_then(|Errors { errors }| errors.into_iter().next());
+        let reason = serde_json::from_slice(&body).ok().and_then(|Errors { errors, .. }| errors.into_iter().next());
         Err(sql_error(status, reason))
     }
 
@@ -178,6 +178,7 @@ impl Connection {
 
         let error = match outcome {
             Ok(reply) => return Ok(reply.into()),
+            Err(error) if let Some(paths) = hidden_from(state, &by) => error.hiding(&paths),
             Err(error) => error,
         };
         if let Some(audit) = &state.options.audit {

@@ -9,6 +9,7 @@ use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
+use millrace_rest_api::ErrorCode;
 use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::body::JSON_BODY_BYTES_MAX;
@@ -84,11 +85,12 @@ async fn no_submissions(request: Request, next: Next) -> Response {
 
 async fn no_such_path(request: Request) -> RestError {
     RestError::not_found(format!("Unable to load requested file {}.", request.uri().path()))
+        .with_code(ErrorCode::NoSuchRoute)
 }
 
 /// Answers 404 for a wrong method, as Flink does.
 async fn no_such_method(request: Request) -> RestError {
-    RestError::not_found(format!("Not found: {}", request.uri().path()))
+    RestError::not_found(format!("Not found: {}", request.uri().path())).with_code(ErrorCode::NoSuchRoute)
 }
 
 /// Answers 500 after a panic. A faulty handler ends only its own request; the cause is in the process's log.

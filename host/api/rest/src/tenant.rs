@@ -19,7 +19,8 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{
-    AccessControl, Client, DispatcherError, Mandate, Principal, Scoped, Services, TenantDispatcher, TenantMirrors, now,
+    AccessControl, DispatcherError, Mandate, Principal, Scoped, ServerPaths, Services, TenantDispatcher, TenantMirrors,
+    now,
 };
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
@@ -27,6 +28,7 @@ use millrace_types::{Quota, Role, TenantId};
 use crate::audit::is_query;
 use crate::connections::holding;
 use crate::error::{OverQuota, RestError};
+use crate::hiding::hide_paths;
 use crate::oidc::Oidc;
 use crate::open_ended::{self, is_open_ended};
 use crate::query::{has_parameter, take_parameter};
@@ -125,6 +127,10 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
             .report_refusal(subject, reason.clone())
             .await;
     }
+    let answer = match hidden_from(&state, &by) {
+        Some(paths) => hide_paths(answer, uri.path(), paths).await,
+        None => answer,
+    };
     let answer = holding(answer, in_progress);
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
     if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
@@ -137,14 +143,13 @@ async fn serve(state: &RestState, by: Principal, token: Option<String>, mut requ
     request.extensions_mut().insert(mandate.clone());
 
     let can_be_dropped = changes_nothing(request.method(), request.uri().path());
-    let client = client_of(&request);
-    let handling = Box::pin(client.serve(async {
+    let handling = Box::pin(async {
         if can_be_dropped {
             return mandate.unless_revoked(next.run(request)).await;
         }
         mandate.check()?;
         Ok(next.run(request).await)
-    }));
+    });
 
     let revoked = loses_access(state.clone(), by.clone(), token.clone());
     match work.run(revoked, handling).await {
@@ -156,20 +161,10 @@ async fn serve(state: &RestState, by: Principal, token: Option<String>, mut requ
     }
 }
 
-fn client_of(request: &Request) -> Client {
-    // The command line of releases up to 0.6 does not name itself.
-    let Some(agent) = request.headers().get(header::USER_AGENT) else { return Client::CommandLine };
-    let path = request.uri().path();
-
-    if agent.as_bytes().starts_with(b"millrace/") {
-        Client::CommandLine
-    } else if agent.as_bytes().starts_with(b"Mozilla/") {
-        Client::Dashboard
-    } else if path.strip_prefix("/v1").unwrap_or(path).starts_with("/deployments") {
-        Client::Form
-    } else {
-        Client::Json
-    }
+/// Returns the paths that a caller must not read. The cluster's operators read all, unless they act for a tenant.
+pub(crate) fn hidden_from(state: &RestState, by: &Principal) -> Option<ServerPaths> {
+    let is_operator = by.role == Role::Admin && by.tenant == TenantId::default_tenant();
+    (!is_operator).then(|| state.services.server_paths(&by.tenant))
 }
 
 /// Returns whether a request stores nothing, so that its handler may be dropped at any point.

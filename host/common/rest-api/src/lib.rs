@@ -14,6 +14,7 @@ mod cluster;
 mod cluster_summary;
 mod declarations;
 mod deployments;
+mod errors;
 mod failed_records;
 mod files;
 mod group;
@@ -67,6 +68,7 @@ pub use deployments::{
     ClusterDeployments, CodeFile, DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus,
     DeploymentVersion, DeploymentVersions, RollbackRequest, TenantDeployment, VersionCode, VersionOutcome,
 };
+pub use errors::{ErrorCode, Errors};
 pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
 pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList, SecretStored};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
@@ -116,13 +118,6 @@ pub use vertices::{
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-/// The response to every failed request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Errors {
-    /// Error messages, the most important first.
-    pub errors: Vec<String>,
-}
 
 /// `{}`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

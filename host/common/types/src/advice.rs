@@ -30,6 +30,10 @@ impl RemedyCodes {
         RemedyCode::ALL.into_iter().filter(move |code| self.0 & (1 << *code as u16) != 0)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0 == 0
+    }
+
     pub fn names(self) -> Vec<String> {
         self.iter().map(|code| code.name().to_owned()).collect()
     }
@@ -78,7 +82,7 @@ impl RemedyCode {
         Some(Recommendation::JobOption { key, value })
     }
 
-    /// Checks that a text has the flag, which the JobManager replaces for other clients than the command line.
+    /// Checks that a text has the flag, which [`respell`] replaces.
     pub(crate) fn assert_is_in(self, text: &str) {
         debug_assert!(self.recommendation().is_none_or(|setting| text.contains(&setting.as_flag())), "{text}");
     }
@@ -92,6 +96,16 @@ impl Recommendation {
             Self::Switch { name } => format!("--{name}"),
         }
     }
+}
+
+/// Replaces the flag of each of a text's remedies.
+pub fn respell(
+    text: &str,
+    remedies: impl IntoIterator<Item = RemedyCode>,
+    spell: impl Fn(Recommendation) -> String,
+) -> String {
+    let settings = remedies.into_iter().filter_map(RemedyCode::recommendation);
+    settings.fold(text.to_owned(), |text, setting| text.replace(&setting.as_flag(), &spell(setting)))
 }
 
 /// The reason for a warning. `docs/reference/errors.md` describes each.

@@ -119,6 +119,9 @@ impl Failure {
     /// Maximum number of stack frames.
     pub const BACKTRACE_FRAMES_MAX: usize = 64;
 
+    /// What precedes the remedy in a failure's text.
+    pub const BEFORE_REMEDY: &str = "\nWhat to do: ";
+
     /// Creates a failure with only a message, which is cut if it is too long.
     pub fn new(kind: FailureKind, message: impl Into<String>) -> Self {
         let mut message = message.into();

@@ -37,7 +37,7 @@ mod version;
 
 pub use access::{Role, RoleError};
 pub use accumulator::{Accumulated, AccumulatorError, Accumulators, TaskAccumulators};
-pub use advice::{Recommendation, RemedyCode, RemedyCodes, Warning, WarningCode};
+pub use advice::{Recommendation, RemedyCode, RemedyCodes, Warning, WarningCode, respell};
 pub use backoff::Backoff;
 pub use blob::{BlobKey, BlobKind};
 pub use checkpoint::{

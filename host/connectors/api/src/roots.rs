@@ -98,6 +98,11 @@ impl FileRoots {
         }
     }
 
+    /// Returns the canonical paths of the cluster's own folders.
+    pub fn reserved_paths(&self) -> impl Iterator<Item = &Path> {
+        self.reserved.iter().map(|reserved| reserved.path.as_path())
+    }
+
     /// Returns whether a canonical path lies in an own folder that the cluster keeps for the tenant.
     fn is_stored(&self, canonical: &Path) -> bool {
         self.own.as_ref().is_some_and(|(own, is_stored)| *is_stored && canonical.starts_with(own))

@@ -7,7 +7,7 @@ use millrace_storage::{ArchiveError, CheckpointStoreError, StorageError};
 use millrace_streams::StreamError;
 use millrace_types::{Failure, FailureKind, Quota};
 
-/// Why a service refused or failed a request. REST maps each variant to a status code.
+/// Why a service refused or failed a request. REST maps each variant to a status and an error code.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum DispatcherError {
     /// The resource does not exist, or belongs to another tenant.
@@ -19,6 +19,9 @@ pub enum DispatcherError {
     /// The request is wrong; the text says how to correct it.
     #[error("{0}")]
     Invalid(String),
+    /// The upload is no valid bundle.
+    #[error("{code}: {text}")]
+    Bundle { code: &'static str, text: String },
     /// The application is faulty.
     #[error("{0}")]
     Application(Box<Failure>),

@@ -18,7 +18,6 @@
 mod admin_token;
 mod alerts;
 mod checkpoints;
-mod client;
 mod clock;
 mod dispatcher;
 mod error;
@@ -56,7 +55,6 @@ mod waiting_callers;
 
 pub use admin_token::AdminToken;
 pub use alerts::service::{Alerting, TenantAlerts};
-pub use client::Client;
 pub use clock::now;
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};
@@ -130,5 +128,6 @@ pub use tenancy::files::{FileEntry, FileListing, FileUpload, Files, ListOptions,
 pub use tenancy::quotas::{AskedCapability, Quotas, TenantQuotas};
 pub use tenancy::savepoint_list::StoredSavepoint;
 pub use tenancy::secrets::{Secrets, TenantSecrets};
+pub use tenancy::server_paths::ServerPaths;
 pub use tenancy::tenants::Tenants;
 pub use waiting_callers::WaitingCaller;

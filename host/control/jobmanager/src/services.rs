@@ -14,7 +14,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_types::LeaderEpoch;
+use millrace_types::{LeaderEpoch, TenantId};
 use tokio::task::JoinHandle;
 
 use crate::alerts::raising::Alerts;
@@ -38,6 +38,7 @@ use crate::tenancy::files::Files;
 use crate::tenancy::quotas::Quotas;
 use crate::tenancy::request_rates::RequestRates;
 use crate::tenancy::secrets::Secrets;
+use crate::tenancy::server_paths::ServerPaths;
 use crate::tenancy::tenants::Tenants;
 
 /// How long a stopping process waits for its last writes.
@@ -180,6 +181,11 @@ impl Services {
     /// Returns the mandates under which requests have to run.
     pub fn mandates(&self) -> &Mandates {
         &self.jobs.records.mandates
+    }
+
+    /// Returns the paths that messages for a tenant must not contain.
+    pub fn server_paths(&self, tenant: &TenantId) -> ServerPaths {
+        ServerPaths::of(&self.jobs.options, tenant)
     }
 
     /// Returns the group of JobManagers.

@@ -12,6 +12,7 @@ pub(crate) mod quotas;
 pub(crate) mod request_rates;
 pub(crate) mod savepoint_list;
 pub(crate) mod secrets;
+pub(crate) mod server_paths;
 pub(crate) mod tenants;
 pub(crate) mod visits;
 pub(crate) mod walk;

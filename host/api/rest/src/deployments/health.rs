@@ -35,7 +35,7 @@ pub(crate) async fn of_job(
             "the secret \"{secret}\" has changed, and the job still uses its old value: deploy again with \
              --refresh-secrets, or pause and resume the job"
         );
-        warnings.push(job.adapt_warning(&WarningCode::OutdatedSecret.warning(text)));
+        warnings.push(WarningCode::OutdatedSecret.warning(text));
     }
     for secret in tenant.removed_secrets(job) {
         warnings.push(WarningCode::MissingSecret.warning(format!(

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{health, views};
+use crate::client::Client;
 use crate::deployment_name::OwnerQuery;
 use crate::error::RestError;
 use crate::path::Query;
@@ -34,6 +35,7 @@ pub(super) struct AfterQuery {
 
 async fn described(
     state: &RestState,
+    client: Client,
     tenant: &TenantNamedJobs,
     owner: Option<&str>,
     filter: &HealthQuery,
@@ -47,7 +49,7 @@ async fn described(
     let mut deployments = Vec::new();
     for (name, declaration) in found {
         let warnings = health::of_deployment(state, tenant, &declaration, &stats).await;
-        deployments.push(views::deployment(tenant, &name, &declaration, &warnings, &stats));
+        deployments.push(views::deployment_for(client, tenant, &name, &declaration, &warnings, &stats));
     }
 
     deployments.retain(|info| !filter.unhealthy || info.is_unhealthy());
@@ -57,16 +59,18 @@ async fn described(
 /// `GET /deployments`.
 pub(super) async fn of_tenant(
     State(state): State<RestState>,
+    client: Client,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Query(query): Query<OwnerQuery>,
     Query(filter): Query<HealthQuery>,
 ) -> Result<Json<DeploymentList>, RestError> {
-    Ok(Json(DeploymentList { deployments: described(&state, &tenant, query.owner.as_deref(), &filter).await? }))
+    Ok(Json(DeploymentList { deployments: described(&state, client, &tenant, query.owner.as_deref(), &filter).await? }))
 }
 
 /// `GET /cluster/deployments`.
 pub(super) async fn of_cluster(
     State(state): State<RestState>,
+    client: Client,
     Query(filter): Query<HealthQuery>,
     Query(page): Query<AfterQuery>,
 ) -> Result<Json<ClusterDeployments>, RestError> {
@@ -76,7 +80,8 @@ pub(super) async fn of_cluster(
 
     let mut deployments = Vec::new();
     for tenant in tenants {
-        let found = described(&state, &Scoped::read_only(&state.services.named_jobs, &tenant), None, &filter).await?;
+        let found =
+            described(&state, client, &Scoped::read_only(&state.services.named_jobs, &tenant), None, &filter).await?;
         deployments
             .extend(found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment }));
         // Checkpoints and heartbeats need this thread too.

@@ -19,6 +19,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{health, views};
 use crate::answer::Accepted;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::state::RestState;
 
@@ -59,6 +60,7 @@ impl Changed {
     /// Waits for a change unless the query says otherwise. A change that has failed is an error.
     pub(super) async fn of(
         state: &RestState,
+        client: Client,
         tenant: &TenantNamedJobs,
         name: &DeclaredName,
         mut change: AcceptedChange,
@@ -68,7 +70,7 @@ impl Changed {
         query.wait_for(&mut change).await;
 
         let AcceptedChange { id, plan, declaration, mut warnings, .. } = change;
-        let info = views::deployment(tenant, name, &declaration, &[], &Default::default());
+        let info = views::deployment_for(client, tenant, name, &declaration, &[], &Default::default());
         let new_version = id.and_then(|id| declaration.history.entry_of(id)).map(|entry| entry.number);
         let has_ended = id.is_some() && declaration.change.is_none();
 
@@ -99,7 +101,7 @@ impl Changed {
             waiting_for: info.waiting_for,
             differences: plan.differences,
             unverified: if has_ended { declaration.unverified } else { Vec::new() },
-            warnings: Warning::texts(&warnings),
+            warnings: client.warnings(&warnings),
             warning_codes: Warning::codes(&warnings),
         };
         Ok(Self { answer, status })

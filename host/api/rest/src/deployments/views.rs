@@ -6,10 +6,23 @@ use millrace_jobmanager::{ClusterStats, DeclaredName, TenantNamedJobs, now, visi
 use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
 use millrace_types::{JobId, JobStatus, Role, Warning};
 
+use crate::client::Client;
+
 /// A job that has run this long since a failure counts as recovered, even without a checkpoint.
 const RECOVERED_AFTER_MS: u64 = 60_000;
 
 pub(crate) fn deployment(
+    tenant: &TenantNamedJobs,
+    name: &DeclaredName,
+    declaration: &Declaration,
+    warnings: &[Warning],
+    stats: &ClusterStats,
+) -> DeploymentInfo {
+    deployment_for(Client::CommandLine, tenant, name, declaration, warnings, stats)
+}
+
+pub(crate) fn deployment_for(
+    client: Client,
     tenant: &TenantNamedJobs,
     name: &DeclaredName,
     declaration: &Declaration,
@@ -35,7 +48,8 @@ pub(crate) fn deployment(
         _ => None,
     };
     let failing_job = troubled.and_then(|run| tenant.dispatcher().job(run.job).ok());
-    let failure = troubled.and_then(|run| Jobs::job(tenant, run.job)?.trouble);
+    let remedies = failing_job.map(|job| job.remedy_codes()).unwrap_or_default();
+    let failure = troubled.and_then(|run| Some(client.advise(&Jobs::job(tenant, run.job)?.trouble?, remedies)));
     let failure = failure.or_else(|| tenant.lacking_slots(declaration).map(|slots| format!("it waits for {slots}")));
 
     DeploymentInfo {
@@ -51,9 +65,9 @@ pub(crate) fn deployment(
         savepoint: run.and_then(|run| run.saved_state().cloned()),
         error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
         failure,
-        remedy_codes: failing_job.map(|job| job.remedy_names()).unwrap_or_default(),
+        remedy_codes: remedies.names(),
         waiting_for: tenant.waiting_for(declaration),
-        warnings: Warning::texts(warnings),
+        warnings: client.warnings(warnings),
         warning_codes: Warning::codes(warnings),
         cleanup: declaration.history.cleans_up,
     }

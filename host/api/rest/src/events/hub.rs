@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use super::picture::Picture;
 use crate::answer::EventStream;
+use crate::client::Client;
 use crate::limits::Share;
 use crate::open_ended::{self, ALIVE, EVENT_STREAM};
 
@@ -22,7 +23,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 pub(super) enum Topic {
     /// The cluster as seen by a tenant.
     Cluster(TenantId),
-    Job(TenantId, JobId),
+    /// A job, with its failures worded for one kind of client.
+    Job(TenantId, JobId, Client),
 }
 
 /// The topics that have listeners; cheap to clone.

@@ -17,6 +17,7 @@ use tokio::time::MissedTickBehavior;
 use super::flow::flow;
 use super::hub::Topic;
 use super::picture::{Picture, Seen};
+use crate::client::Client;
 use crate::error::RestError;
 use crate::metrics::records_read_per_second;
 use crate::path::{Path, Query};
@@ -49,8 +50,14 @@ pub(super) async fn look_at(topic: Topic, state: RestState, pictures: watch::Sen
                 )
                 .await
             }
-            Topic::Job(tenant, job) => {
-                job_now(&state.services.dispatcher.as_tenant(tenant.clone(), &Mandate::READ_ONLY), *job, &before).await
+            Topic::Job(tenant, job, client) => {
+                job_now(
+                    &state.services.dispatcher.as_tenant(tenant.clone(), &Mandate::READ_ONLY),
+                    *job,
+                    *client,
+                    &before,
+                )
+                .await
             }
         };
         match drawn {
@@ -127,7 +134,12 @@ async fn cluster_now(
     Ok(picture)
 }
 
-async fn job_now(tenant: &TenantDispatcher, job: JobId, before: &Picture) -> Result<Picture, RestError> {
+async fn job_now(
+    tenant: &TenantDispatcher,
+    job: JobId,
+    client: Client,
+    before: &Picture,
+) -> Result<Picture, RestError> {
     let of = || Tenant(tenant.clone());
     let id = || Path(job.to_string());
     let mut picture = Picture::default();
@@ -139,7 +151,7 @@ async fn job_now(tenant: &TenantDispatcher, job: JobId, before: &Picture) -> Res
     }
     let Json(statistics) = checkpoints::statistics(of(), id()).await?;
     picture.draw(before, "checkpoints", &statistics)?;
-    let Json(exceptions) = jobs::exceptions(of(), id(), Query::default()).await?;
+    let Json(exceptions) = jobs::exceptions(of(), client, id(), Query::default()).await?;
     picture.draw(before, "exceptions", &exceptions)?;
     Ok(picture)
 }

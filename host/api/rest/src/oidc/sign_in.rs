@@ -7,7 +7,7 @@ use axum::http::{StatusCode, header};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use millrace_jobmanager::{Principal, Tenants};
-use millrace_rest_api::{ProviderCode, ProviderRedirect};
+use millrace_rest_api::{ErrorCode, ProviderCode, ProviderRedirect};
 use reqwest::Url;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
@@ -175,4 +175,5 @@ fn nonce(verifier: &str) -> String {
 
 fn failed(reason: &str) -> RestError {
     RestError::new(StatusCode::BAD_GATEWAY, format!("The identity provider cannot sign you in: {reason}"))
+        .with_code(ErrorCode::Unavailable)
 }

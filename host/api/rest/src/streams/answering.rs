@@ -122,7 +122,7 @@ impl AwaitedAnswer {
         question: Question,
         filter: FieldFilter,
     ) -> Result<Self, RestError> {
-        let mut reader = Reader::new(state.limits.clone(), tenant.clone(), question.stream.clone())?;
+        let mut reader = Reader::new(state, tenant.clone(), question.stream.clone())?;
         match tenant.stream(&question.stream).await {
             Ok(stream) => {
                 reader.next = stream.end().record;
@@ -191,7 +191,9 @@ impl AwaitedAnswer {
                 self.reader.next = 0;
                 format!("the stream \"{name}\" was deleted")
             }
-            Err(error) => format!("its answer cannot be read: {}", error.into_body().errors.join("; ")),
+            Err(error) => {
+                format!("its answer cannot be read: {}", error.hiding(&self.reader.paths).into_body().errors.concat())
+            }
         };
 
         let target = format!("{name}?{}&from={}&limit=1&follow=true", self.selection, self.reader.next);

@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use millrace_jobmanager::{self as jobmanager, Append, DispatcherError, Stream, TenantStreams};
-use millrace_rest_api::{Appended, PendingAnswer};
+use millrace_rest_api::{Appended, ErrorCode, PendingAnswer};
 use millrace_types::STREAM_APPEND_BYTES_MAX;
 use ring::digest::{SHA256, digest};
 
@@ -101,7 +101,7 @@ async fn store(stream: &Arc<Stream>, append: Append) -> Result<Appended, RestErr
             let text = format!(
                 "This {header} was already used with other records: use a new key for each distinct request body"
             );
-            Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text))
+            Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text).with_code(ErrorCode::KeyReused))
         }
         // The records may be stored, so the response must not invite a blind retry.
         Err(DispatcherError::NotLeading(reason)) => Err(DispatcherError::Unavailable(reason).into()),

@@ -92,7 +92,7 @@ pub(super) async fn read(
         _ => return Err(RestError::bad_request("The parameters match and equals need each other: match=id&equals=17")),
     };
 
-    let mut reader = Reader::new(state.limits, tenant.clone(), name.clone())?;
+    let mut reader = Reader::new(&state, tenant.clone(), name.clone())?;
     let stream = match tenant.stream(&name).await {
         Err(DispatcherError::NotFound(_)) if follows && from.unwrap_or(0) == 0 => None,
         opened => Some(opened?),
@@ -150,7 +150,7 @@ async fn next_part(reader: &mut Reader) -> Option<io::Result<Bytes>> {
     };
 
     reader.left = 0;
-    let errors = serde_json::to_string(&error.into_body()).unwrap_or_default();
+    let errors = serde_json::to_string(&error.hiding(&reader.paths).into_body()).unwrap_or_default();
     if reader.has_events {
         return Some(Ok(format!("event: error\ndata: {errors}\n\n").into()));
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_jobmanager::{Stream, TenantStreams};
+use millrace_jobmanager::{ServerPaths, Stream, TenantStreams};
 use millrace_protocol::StreamRecords;
 use millrace_types::StreamName;
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use super::matching::FieldFilter;
 use crate::error::RestError;
 use crate::limits::{Limits, Share, UNCOUNTED_BYTES};
 use crate::open_ended::ALIVE;
+use crate::state::RestState;
 
 /// A reader of events gets a keep-alive after this long without a record.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
@@ -34,6 +35,8 @@ pub(super) struct Reader {
     pub(super) left: u64,
     /// Whether records are returned as server-sent events.
     pub(super) has_events: bool,
+    /// For errors that occur after the response has begun.
+    pub(super) paths: ServerPaths,
     limits: Arc<Limits>,
     /// Lines from `next` on.
     unsent: VecDeque<Bytes>,
@@ -43,9 +46,10 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Returns a reader that waits for the stream to exist, and then follows it from the beginning.
-    pub(super) fn new(limits: Arc<Limits>, tenant: TenantStreams, name: StreamName) -> Result<Self, RestError> {
+    pub(super) fn new(state: &RestState, tenant: TenantStreams, name: StreamName) -> Result<Self, RestError> {
         Ok(Self {
-            _connection: limits.readers.try_take(tenant.tenant(), 1)?,
+            _connection: state.limits.readers.try_take(tenant.tenant(), 1)?,
+            paths: state.services.server_paths(tenant.tenant()),
             tenant,
             name,
             stream: None,
@@ -54,7 +58,7 @@ impl Reader {
             filter: None,
             left: u64::MAX,
             has_events: false,
-            limits,
+            limits: state.limits.clone(),
             unsent: VecDeque::new(),
             memory: None,
         })

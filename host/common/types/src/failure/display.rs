@@ -25,7 +25,7 @@ impl fmt::Display for Failure {
             write!(f, "\n\tat {frame}")?;
         }
         if let Some(remedy) = &self.remedy {
-            write!(f, "\nWhat to do: {remedy}")?;
+            write!(f, "{}{remedy}", Self::BEFORE_REMEDY)?;
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use super::webhook;
 use crate::clock;
 use crate::mandates::Mandate;
 use crate::tenancy::calls::Calls;
+use crate::tenancy::server_paths::ServerPaths;
 
 /// The pauses between attempts.
 const BACKOFF: Backoff = Backoff::from_ms(1_000, 600_000);
@@ -74,7 +75,8 @@ async fn send_pending(calls: Calls, tenant: TenantId) {
 async fn attempt(calls: &Calls, tenant: &TenantId, webhook: Option<&Webhook>, alert: &Alert) {
     let posted = async {
         let target = webhook::target(webhook.ok_or("the webhook was removed")?, &calls.policy_of(tenant)).await?;
-        target.post(tenant, alert, clock::now()).await
+        let message = ServerPaths::of(&calls.options, tenant).hide(&alert.message);
+        target.post(tenant, &Alert { message, ..alert.clone() }, clock::now()).await
     };
     let error = posted.await.err();
     let delivery = match error {

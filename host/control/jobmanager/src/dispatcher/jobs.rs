@@ -12,8 +12,8 @@ use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
 use millrace_types::{
-    BundleId, Failure, FailureKind, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp,
-    Warning, WarningCode,
+    BundleId, Failure, FailureKind, JobEnvironment, JobId, JobStatus, RemedyCodes, StateBackendKind, TaskManagerId,
+    Timestamp, Warning, WarningCode,
 };
 use tokio::time::Instant;
 
@@ -24,7 +24,6 @@ use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::{claims, warnings};
 use crate::error::DispatcherError;
-use crate::job::interface::Interface;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError, collects};
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max, portable_options};
@@ -78,14 +77,9 @@ pub struct Submitted {
 }
 
 impl JobInfo {
-    /// Returns a warning whose advice suits the current client, and the way in which the job was submitted.
-    pub fn adapt_warning(&self, warning: &Warning) -> Warning {
-        Interface::of(&self.record.submission).adapt_warning(warning)
-    }
-
     /// Returns the codes of the remedy for its last failure.
-    pub fn remedy_names(&self) -> Vec<String> {
-        root_failure(&self.view).map(|failure| failure.remedy_codes.names()).unwrap_or_default()
+    pub fn remedy_codes(&self) -> RemedyCodes {
+        root_failure(&self.view).map(|failure| failure.remedy_codes).unwrap_or_default()
     }
 
     /// Returns whether its status says that it has failed, although a user has ended it.

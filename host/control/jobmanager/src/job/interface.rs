@@ -2,21 +2,20 @@
 //!
 //! Tasks do not know that interface, and write for the command line. A remedy's codes say what to translate when it is shown,
 //! so stored failures are the same for all interfaces. Connectors name the spellings of their own options themselves.
+//! The REST API adapts the flags that remain to the client that reads them.
 
 use millrace_job_core::declared::Kind;
 use millrace_metadata_core::JobSubmission;
-use millrace_types::{Failure, Recommendation, Warning};
+use millrace_types::{Failure, Recommendation, Warning, respell};
 
-use crate::client::{Client, respell, respell_remedy};
 use crate::job::declared_name::DeclaredName;
 use crate::planning::sql::{STATEMENT_ARGUMENT, TABLE_VARIABLE};
 
 /// How a job was submitted, and therefore how its user sets options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interface<'a> {
-    /// An application, a SQL project or a mirror.
+    /// An application, a SQL project, a deployment or a mirror.
     Bundle,
-    Deployment,
     /// The file of `millrace apply`.
     JobsFile,
     /// A SQL statement.
@@ -28,7 +27,7 @@ pub(crate) enum Interface<'a> {
 impl<'a> Interface<'a> {
     pub(crate) fn of(submission: &'a JobSubmission) -> Self {
         match DeclaredName::of_job(submission).map(|name| name.kind()) {
-            Some(Kind::Deployment) => Self::Deployment,
+            Some(Kind::Deployment) => Self::Bundle,
             Some(Kind::Applied) => Self::JobsFile,
             _ => Self::detect(&submission.args),
         }
@@ -47,9 +46,10 @@ impl<'a> Interface<'a> {
         }
     }
 
-    /// Returns a failure whose remedy suits this interface.
+    /// Returns a failure whose remedy suits this interface. The message stays, because it may quote the user's data.
     pub(crate) fn adapt(self, failure: &Failure) -> Failure {
-        respell_remedy(failure, |setting| self.spell(setting))
+        let adapt = |remedy| respell(remedy, failure.remedy_codes.iter(), |setting| self.spell(setting));
+        Failure { remedy: failure.remedy.as_deref().map(adapt), ..failure.clone() }
     }
 
     pub(crate) fn adapt_warning(self, warning: &Warning) -> Warning {
@@ -58,7 +58,6 @@ impl<'a> Interface<'a> {
     }
 
     fn spell(self, setting: Recommendation) -> String {
-        let client = Client::current();
         match (self, setting) {
             (Self::Sql, Recommendation::JobOption { key, value }) => format!("`SET '{key}' = '{value}';`"),
             (Self::MaterializedTable(name), Recommendation::JobOption { key, value }) => {
@@ -67,9 +66,7 @@ impl<'a> Interface<'a> {
             (Self::JobsFile, Recommendation::JobOption { key, value }) => {
                 format!("`\"{key}\" = \"{value}\"` in its `options`")
             }
-            // A deployment is changed with a form, whichever route shows its job.
-            (Self::Deployment, _) if client == Client::Json => Client::Form.spell(setting),
-            _ => client.spell(setting),
+            _ => setting.as_flag(),
         }
     }
 }
@@ -107,11 +104,5 @@ mod tests {
             remedy_for(Interface::detect(&args)),
             "use ALTER MATERIALIZED TABLE `sales` RESUME WITH ('execution.failed-records' = 'skip')"
         );
-    }
-
-    #[tokio::test]
-    async fn the_job_of_a_deployment_names_a_form_field_on_every_route() {
-        let remedy = Client::Json.serve(async { remedy_for(Interface::Deployment) }).await;
-        assert_eq!(remedy, "use -F option=execution.failed-records=skip");
     }
 }

@@ -12,7 +12,6 @@ use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Failure, FailureKind, JobId, JobStatus};
 use tokio::time::sleep;
 
-use crate::client::Client;
 use crate::clock;
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::error::DispatcherError;
@@ -64,8 +63,7 @@ impl TenantNamedJobs {
 
     /// Brings a declaration up to date in the background: completes its change, or notes the end of its job.
     pub(super) fn settle(&self, name: DeclaredName) {
-        let client = Client::current();
-        let settling = self.detached(|jobs| async move { client.serve(jobs.settle_with_retries(&name)).await });
+        let settling = self.detached(|jobs| async move { jobs.settle_with_retries(&name).await });
         self.service.runtime.spawn(settling);
     }
 
@@ -186,7 +184,7 @@ impl TenantNamedJobs {
                 Ok(()) => None,
                 Err(error) if error.is_retryable() => return Err(error),
                 Err(DispatcherError::Application(failure)) => {
-                    Some(Refusal { why: Client::current().adapt(&failure).to_string(), failure: Some(*failure) })
+                    Some(Refusal { why: failure.to_string(), failure: Some(*failure) })
                 }
                 Err(error) => Some(Refusal { why: error.to_string(), failure: None }),
             };

@@ -114,7 +114,7 @@ pub(crate) fn in_component(name: &str, error: ComponentError) -> Failure {
 }
 
 pub(super) fn rejected(error: &BundleError) -> DispatcherError {
-    DispatcherError::Invalid(format!("{}: {error}", error.code()))
+    DispatcherError::Bundle { code: error.code(), text: error.to_string() }
 }
 
 fn receiver_of_attachments(manifest: &Manifest) -> Result<&String, DispatcherError> {
