@@ -11,29 +11,30 @@ use reqwest::Method;
 use serde_json::json;
 
 #[tokio::test]
-async fn a_missing_input_has_its_name_in_every_view_of_the_failure() -> Result<()> {
+async fn a_damaged_input_has_its_name_in_every_view_of_the_failure() -> Result<()> {
     let hosted = Hosted::start(&[])?;
     let folder = hosted.folder.path().to_str().context("a path")?;
     let user = hosted.tenant("acme").await?;
-    let job =
-        user.start(Pipe::new(("file", "paths = [\"files://gone.txt\"]"), ("discard", "")), Run::default()).await?;
+    user.put("/files/bad.gz", b"\x1f\x8b and no more".as_slice()).await?.ok()?;
+    let job = user.start(Pipe::new(("file", "paths = [\"files://bad.gz\"]"), ("discard", "")), Run::default()).await?;
     user.wait_failed(&job).await?;
-    user.alert("job.failed", "files://gone.txt").await?;
+    user.alert("job.failed", "files://bad.gz").await?;
 
-    for view in ["exceptions", "execution-result"] {
+    for view in ["exceptions", "execution-result", "log"] {
         let shown = user.get(&format!("/jobs/{job}/{view}")).await?.ok()?.to_string();
-        ensure!(shown.contains("files://gone.txt") && !shown.contains(folder), "{view}: {shown}");
+        ensure!(shown.contains("files://bad.gz") && !shown.contains(folder), "{view}: {shown}");
     }
 
     let mut events = user.request(Method::GET, &format!("/jobs/{job}/events")).send().await?;
     let mut shown = String::new();
-    while !shown.contains("gone.txt") {
+    while !shown.contains("bad.gz") {
         shown += &String::from_utf8_lossy(&events.chunk().await?.context("the events have ended")?);
     }
     ensure!(!shown.contains(folder), "{shown}");
 
-    let log = hosted.cluster.log()?;
-    ensure!(log.contains(&format!("{folder}/root/acme/gone.txt")), "{log}");
+    let request = hosted.admin.request(Method::GET, &format!("/jobs/{job}/exceptions"));
+    let for_admin = Answer::to(request.header("Millrace-Tenant", "acme")).await?.ok()?.to_string();
+    ensure!(for_admin.contains("/root/acme/bad.gz"), "{for_admin}");
     Ok(())
 }
 
@@ -51,6 +52,7 @@ async fn a_savepoint_keeps_its_location_as_data_and_loses_it_in_errors() -> Resu
     let refusal = user.start(Pipe::IDLE, Run { from: Some(&location), ..Run::default() }).await.err();
     let refusal = refusal.context("the savepoint was accepted")?.to_string();
     ensure!(refusal.contains("<savepoints>/savepoint-") && !refusal.contains(folder), "{refusal}");
+    ensure!(hosted.cluster.log()?.contains("_metadata is damaged"), "the log lacks the error");
 
     // An answer is the user's data, even if it looks like a message.
     let record = json!({ "id": "1", "error": location });

@@ -3,8 +3,11 @@
 use anyhow::{Result, ensure};
 use millrace_client::api::{ClusterDeployments, ClusterSummary, DeploymentInfo, VersionPreview};
 use millrace_tests::answer::Answer;
+use millrace_tests::hosted::Hosted;
+use millrace_tests::native_bundle::Pipe;
 use millrace_tests::wait;
 use reqwest::Method;
+use reqwest::multipart::{Form, Part};
 
 use super::deployments::{counter, deploy, expect_row, pipe, post, send, start_with_javascript};
 
@@ -83,6 +86,30 @@ async fn a_failing_record_gets_advice_for_each_client_and_is_part_of_a_preview()
     let preview: VersionPreview = send(&user, "sum/preview", fixed).await?.parsed()?;
     assert!(preview.running.errors.concat().contains("a poisoned record"), "{preview:?}");
     assert!(preview.new.passed && preview.new.output[0].records == ["1 kg a"], "{preview:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_stored_error_of_a_change_is_worded_for_each_reader() -> Result<()> {
+    let hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("acme").await?;
+    user.append("in", "this is no JSON\n").await?;
+    let copy = Pipe { format: "json", ..Pipe::new(("stream", "name = \"in\""), ("discard", "")) };
+    let bundle = std::fs::read(copy.write(hosted.folder.path())?)?;
+
+    let form = Form::new().part("code", Part::bytes(bundle).file_name("copy.mrb"));
+    let request = user.request(Method::POST, "/deployments/copy").header("user-agent", "curl/8.5.0");
+    let refusal = Answer::to(request.multipart(form)).await?;
+    refusal.refused(422, "-F option=execution.failed-records=skip")?;
+    refusal.refused(422, r#""code":"MR-CHANGE-FAILED""#)?;
+
+    for (agent, expected) in [("millrace/0.8.0", "-D "), ("Mozilla/5.0", "the option "), ("curl/8.5.0", "-F option=")] {
+        for path in ["/deployments/copy", "/deployments/copy/versions/1"] {
+            let shown = Answer::to(user.request(Method::GET, path).header("user-agent", agent)).await?.ok()?;
+            let error = shown["error"].as_str().unwrap_or_default();
+            ensure!(error.contains(&format!("{expected}execution.failed-records=skip")), "{agent}, {path}: {shown}");
+        }
+    }
     Ok(())
 }
 

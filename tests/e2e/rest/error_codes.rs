@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
+use millrace_client::api::ErrorCode::{BadRequest, Forbidden, NoSuchRoute, NotFound, Unauthenticated};
 use millrace_client::api::{ErrorCode, Errors};
 use millrace_tests::answer::Answer;
 use millrace_tests::hosted::Hosted;
@@ -54,7 +55,6 @@ async fn wrong_requests_to_every_route_get_a_code() -> Result<()> {
         }
     }
 
-    use ErrorCode::{BadRequest, Forbidden, NoSuchRoute, NotFound, Unauthenticated};
     for code in [BadRequest, Forbidden, NoSuchRoute, NotFound, Unauthenticated] {
         ensure!(seen.contains(&code), "no request got {code:?}");
     }

@@ -151,6 +151,7 @@ impl Jobs for Cluster {
             newest: job.kind.map(|kind| (kind, format!("at-{}", job.base))),
             scaled: BTreeMap::new(),
             trouble: None,
+            remedies: Default::default(),
         })
     }
 

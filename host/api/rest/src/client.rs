@@ -7,9 +7,9 @@ use std::convert::Infallible;
 
 use aide::OperationInput;
 use axum::extract::FromRequestParts;
-use axum::http::header;
 use axum::http::request::Parts;
-use millrace_job_core::declared::Kind;
+use axum::http::{HeaderValue, header};
+use millrace_job_core::declared::{Declaration, Kind};
 use millrace_jobmanager::{DeclaredName, JobInfo};
 use millrace_types::{Failure, Recommendation, RemedyCodes, Warning, respell};
 
@@ -25,7 +25,7 @@ pub(crate) enum Client {
 
 impl Client {
     pub(crate) fn of(request: &Parts) -> Self {
-        match request.headers.get(header::USER_AGENT).map(|agent| agent.as_bytes()) {
+        match request.headers.get(header::USER_AGENT).map(HeaderValue::as_bytes) {
             None => Self::CommandLine,
             Some(agent) if agent.starts_with(b"millrace/") => Self::CommandLine,
             Some(agent) if agent.starts_with(b"Mozilla/") => Self::Dashboard,
@@ -44,6 +44,12 @@ impl Client {
     pub(crate) fn advise(self, text: &str, remedies: RemedyCodes) -> String {
         let (cause, remedy) = text.split_at(text.rfind(Failure::BEFORE_REMEDY).unwrap_or(text.len()));
         cause.to_owned() + &respell(remedy, remedies.iter(), |setting| self.spell(setting))
+    }
+
+    /// Returns the error of the last change that has ended.
+    pub(crate) fn error_of(self, declaration: &Declaration) -> Option<String> {
+        let (_, error) = declaration.concluded.as_ref()?;
+        Some(self.advise(error.as_ref()?, declaration.remedies))
     }
 
     pub(crate) fn warnings(self, warnings: &[Warning]) -> Vec<String> {

@@ -147,6 +147,6 @@ async fn confirm(
     };
 
     let warnings = health::of_deployment(state, &named_jobs, &declaration, stats).await;
-    let deployment = views::deployment_for(client, &named_jobs, &name, &declaration, &warnings, stats);
+    let deployment = views::deployment(client, &named_jobs, &name, &declaration, &warnings, stats);
     Ok(deployment.is_unhealthy().then(|| TenantDeployment { tenant: tenant.to_string(), deployment }))
 }

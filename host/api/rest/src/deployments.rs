@@ -59,17 +59,19 @@ async fn details(
     let stats = state.services.dispatcher.recent_stats().await;
 
     let warnings = health::of_deployment(&state, &tenant, &declaration, &stats).await;
-    Ok(Json(views::deployment_for(client, &tenant, &name, &declaration, &warnings, &stats)))
+    Ok(Json(views::deployment(client, &tenant, &name, &declaration, &warnings, &stats)))
 }
 
 /// `GET /deployments/:name/versions`.
 async fn versions(
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Named(name): Named,
 ) -> Answer<DeploymentVersions> {
     let history = tenant.deployment_with_history(&name).await?.history;
-    let versions = history.entries.iter().rev().map(|entry| views::version(&tenant, &history, entry, user.role));
+    let versions =
+        history.entries.iter().rev().map(|entry| views::version(client, &tenant, &history, entry, user.role));
     Ok(Json(DeploymentVersions { versions: versions.collect() }))
 }
 
@@ -86,7 +88,7 @@ async fn version(
     let history = &declaration.history;
     let entry = entry_of(history, &name.name, number)?;
 
-    let mut version = views::version(&tenant, history, entry, user.role);
+    let mut version = views::version(client, &tenant, history, entry, user.role);
     if version.outcome == VersionOutcome::Pending {
         // Clients poll this, and the rest costs reads of the bundle.
         return Ok(Json(version));

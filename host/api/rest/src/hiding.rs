@@ -57,7 +57,7 @@ fn hidden(body: Bytes, paths: &ServerPaths) -> Bytes {
 
     let hide_line = |line: &str| {
         let (label, json) = line.split_at(if line.starts_with("data: ") { "data: ".len() } else { 0 });
-        let Ok(mut value) = serde_json::from_str(json) else { return line.to_owned() };
+        let Ok(mut value) = serde_json::from_str::<Value>(json) else { return line.to_owned() };
         hide_in(&mut value, false, paths);
         format!("{label}{value}")
     };

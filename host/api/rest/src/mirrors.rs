@@ -16,6 +16,7 @@ use serde::Deserialize;
 
 use self::views::Viewer;
 use crate::body::Body;
+use crate::client::Client;
 use crate::deployments::outcome::{Changed, WaitQuery};
 use crate::error::RestError;
 use crate::openapi::{delete, get, patch, post};
@@ -54,8 +55,9 @@ async fn list(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
 ) -> Result<Json<MirrorList>, RestError> {
-    let viewer = Viewer { state: &state, tenant: &tenant, role: user.role };
+    let viewer = Viewer { state: &state, tenant: &tenant, role: user.role, client };
     let mut mirrors = Vec::new();
     for mirror in Box::pin(tenant.mirrors()).await? {
         mirrors.push(viewer.describe(mirror).await);
@@ -68,10 +70,11 @@ async fn status(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
 ) -> Result<Json<MirrorInfo>, RestError> {
     let mirror = Box::pin(tenant.mirror(&declared(&name)?)).await?;
-    Ok(Json(Viewer { state: &state, tenant: &tenant, role: user.role }.describe(mirror).await))
+    Ok(Json(Viewer { state: &state, tenant: &tenant, role: user.role, client }.describe(mirror).await))
 }
 
 /// `POST /mirrors/:name`.
@@ -79,6 +82,7 @@ async fn create(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
     Query(start): Query<MirrorStart>,
     Query(query): Query<WaitQuery>,
@@ -86,7 +90,7 @@ async fn create(
 ) -> Outcome {
     let name = declared(&name)?;
     let change = Box::pin(tenant.create_mirror(&name, &definition, start, &user)).await?;
-    outcome(Viewer { state: &state, tenant: &tenant, role: user.role }, name, change, &query).await
+    outcome(Viewer { state: &state, tenant: &tenant, role: user.role, client }, name, change, &query).await
 }
 
 /// `PATCH /mirrors/:name`.
@@ -94,13 +98,14 @@ async fn alter(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
     Body(request): Body<MirrorChange>,
 ) -> Outcome {
     let name = declared(&name)?;
     let change = Box::pin(tenant.alter_mirror(&name, &request, &user)).await?;
-    outcome(Viewer { state: &state, tenant: &tenant, role: user.role }, name, change, &query).await
+    outcome(Viewer { state: &state, tenant: &tenant, role: user.role, client }, name, change, &query).await
 }
 
 /// `POST /mirrors/:name/resync`.
@@ -108,6 +113,7 @@ async fn resync(
     state: State<RestState>,
     tenant: Tenant<TenantMirrors>,
     user: Caller,
+    client: Client,
     name: Path<String>,
     query: Query<WaitQuery>,
     Body(MirrorResync { tables }): Body<MirrorResync>,
@@ -115,7 +121,8 @@ async fn resync(
     if tables.is_empty() {
         return Err(RestError::bad_request("\"tables\" is empty: name the tables to copy again, or use [\"*\"]"));
     }
-    alter(state, tenant, user, name, query, Body(MirrorChange { resync: tables, ..MirrorChange::default() })).await
+    alter(state, tenant, user, client, name, query, Body(MirrorChange { resync: tables, ..MirrorChange::default() }))
+        .await
 }
 
 /// `POST /mirrors/:name/stop`.
@@ -123,12 +130,13 @@ async fn stop(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
 ) -> Outcome {
     let name = declared(&name)?;
     let change = Box::pin(tenant.stop_mirror(&name, &user)).await?;
-    outcome(Viewer { state: &state, tenant: &tenant, role: user.role }, name, Some(change), &query).await
+    outcome(Viewer { state: &state, tenant: &tenant, role: user.role, client }, name, Some(change), &query).await
 }
 
 /// `POST /mirrors/:name/pause`.
@@ -136,10 +144,11 @@ async fn pause(
     state: State<RestState>,
     tenant: Tenant<TenantMirrors>,
     user: Caller,
+    client: Client,
     name: Path<String>,
     query: Query<WaitQuery>,
 ) -> Outcome {
-    stop(state, tenant, user, name, query).await
+    stop(state, tenant, user, client, name, query).await
 }
 
 /// `POST /mirrors/:name/resume`.
@@ -147,12 +156,13 @@ async fn resume(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
 ) -> Outcome {
     let name = declared(&name)?;
     let change = Box::pin(tenant.resume_mirror(&name, &user)).await?;
-    outcome(Viewer { state: &state, tenant: &tenant, role: user.role }, name, change, &query).await
+    outcome(Viewer { state: &state, tenant: &tenant, role: user.role, client }, name, change, &query).await
 }
 
 /// `DELETE /mirrors/:name`.
@@ -160,12 +170,13 @@ async fn remove(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
+    client: Client,
     Path(name): Path<String>,
     Query(removal): Query<RemovalQuery>,
     Query(query): Query<WaitQuery>,
 ) -> Outcome {
     let name = declared(&name)?;
-    let viewer = Viewer { state: &state, tenant: &tenant, role: user.role };
+    let viewer = Viewer { state: &state, tenant: &tenant, role: user.role, client };
     let mirror = Box::pin(tenant.mirror(&name)).await?;
     if removal.forget || mirror.applied_as.is_some() {
         let warnings = Box::pin(tenant.remove_stopped_mirror(&mirror, removal.forget)).await?;
@@ -194,6 +205,7 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
         if let Some((ended, Some(error))) = &change.declaration.concluded
             && change.id == Some(*ended)
         {
+            let error = viewer.client.advise(error, change.declaration.remedies);
             let text = format!("The change of the mirror {} has failed: {error}", name.name);
             return Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text));
         }

@@ -161,10 +161,9 @@ async fn serve(state: &RestState, by: Principal, token: Option<String>, mut requ
     }
 }
 
-/// Returns the paths that a caller must not read. The cluster's operators read all, unless they act for a tenant.
+/// Returns the paths that a caller must not read. Admins operate the cluster, and read all.
 pub(crate) fn hidden_from(state: &RestState, by: &Principal) -> Option<ServerPaths> {
-    let is_operator = by.role == Role::Admin && by.tenant == TenantId::default_tenant();
-    (!is_operator).then(|| state.services.server_paths(&by.tenant))
+    (by.role != Role::Admin).then(|| state.services.server_paths(&by.tenant))
 }
 
 /// Returns whether a request stores nothing, so that its handler may be dropped at any point.

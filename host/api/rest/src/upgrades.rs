@@ -5,11 +5,14 @@ mod declarations;
 use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_jobmanager::{Outcome, TenantNamedJobs, UpgradeRequest as Request};
-use millrace_rest_api::{OperationStatus, UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
-use millrace_types::{FailureDetail, JobId, TriggerId};
+use millrace_rest_api::{
+    FailureCause, OperationStatus, UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest,
+};
+use millrace_types::{FailureDetail, JobId, RemedyCodes, TriggerId};
 
 use crate::body::Body;
 use crate::bundles::bundle_id;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::openapi::{get, post};
 use crate::path::{Path, path_parameter};
@@ -54,11 +57,20 @@ async fn trigger(
 /// `GET /jobs/:id/upgrade/:trigger`.
 async fn outcome(
     Tenant(tenant): Tenant<TenantNamedJobs>,
+    client: Client,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<UpgradeOutcome>> {
     let job: JobId = path_parameter("jobid", &id)?;
     let trigger: TriggerId = path_parameter("triggerid", &trigger)?;
     let outcome = tenant.upgrade_outcome(job, trigger).await?;
+    let remedies = match &outcome {
+        Some(Outcome::Failed(failure) | Outcome::TakenBack { failure, .. }) => failure.remedy_codes,
+        _ => RemedyCodes::default(),
+    };
+    let cause_of = |outcome: &Outcome| {
+        cause_of(outcome)
+            .map(|cause| FailureCause { stack_trace: client.advise(&cause.stack_trace, remedies), ..cause })
+    };
     Ok(Json(OperationStatus::of(outcome.map(|outcome| match outcome {
         Outcome::Upgraded { checkpoint, unverified } => UpgradeOutcome {
             unverified,

@@ -9,7 +9,7 @@ mod version;
 
 use std::collections::BTreeMap;
 
-use millrace_types::{Failure, FailureKind, JobId, JobStatus, Timestamp};
+use millrace_types::{Failure, FailureKind, JobId, JobStatus, RemedyCodes, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use history::{Artifact, Entry, History, Origin, VERSIONS_KEPT, Verdict};
@@ -81,9 +81,19 @@ pub enum Stage {
     /// The new version runs until it completes a checkpoint.
     Trying(Run),
     /// The new version has not done so, and has to end.
-    Ending { trial: Run, why: String },
+    Ending {
+        trial: Run,
+        why: String,
+        #[serde(default, skip_serializing_if = "RemedyCodes::is_empty")]
+        remedies: RemedyCodes,
+    },
     /// A job has to go on from the newest state. Without an error, the new version has completed a checkpoint after all.
-    Resuming { run: Run, error: Option<String> },
+    Resuming {
+        run: Run,
+        error: Option<String>,
+        #[serde(default, skip_serializing_if = "RemedyCodes::is_empty")]
+        remedies: RemedyCodes,
+    },
     /// The only stage of an upgrade that keeps its job: the JobMaster has to replace the code, or only check it.
     Upgrading,
 }
@@ -95,6 +105,9 @@ pub struct Declaration {
     pub change: Option<Change>,
     /// The last change that has ended, with its error if it has failed.
     pub concluded: Option<(JobId, Option<String>)>,
+    /// What the last remedy in that error recommends. The text has flags, whichever client has asked for the change.
+    #[serde(default, skip_serializing_if = "RemedyCodes::is_empty")]
+    pub remedies: RemedyCodes,
     /// Set if the job is not declared, and this stands for one upgrade of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Upgrade>,
@@ -346,8 +359,9 @@ impl Declaration {
     }
 
     /// Ends the change that is under way.
-    pub(crate) fn conclude(&mut self, error: Option<String>) {
+    pub(crate) fn conclude(&mut self, error: Option<String>, remedies: RemedyCodes) {
         let Some(change) = self.change.take() else { return };
+        self.remedies = if error.is_some() { remedies } else { RemedyCodes::default() };
         let verdict = match &error {
             None => Verdict::Succeeded,
             Some(_) if self.running().is_none() => Verdict::Failed,
@@ -359,7 +373,7 @@ impl Declaration {
             if let Some(run) = &self.current {
                 self.history.note_current(run.job, &run.version);
             }
-            self.history.conclude(verdict, error.as_deref(), &self.unverified);
+            self.history.conclude(verdict, error.as_deref(), self.remedies, &self.unverified);
             if verdict == Verdict::Succeeded {
                 self.history.is_paused = change.to.is_none();
             }
@@ -401,7 +415,9 @@ impl Declaration {
         let mut finished = upgrade.earlier.clone();
 
         if let Some((_, error)) = &self.concluded {
-            let plain_failure = error.as_ref().map(|error| Failure::new(FailureKind::Checkpoint, error));
+            let plain_failure = error
+                .as_ref()
+                .map(|error| Failure { remedy_codes: self.remedies, ..Failure::new(FailureKind::Checkpoint, error) });
             finished.push(FinishedUpgrade {
                 trigger: upgrade.trigger,
                 reason: upgrade.reason.clone(),

@@ -15,7 +15,7 @@
 
 mod facts;
 
-use millrace_types::{Failure, JobId, JobStatus, Timestamp};
+use millrace_types::{Failure, JobId, JobStatus, RemedyCodes, Timestamp};
 
 pub use facts::{JobFacts, Jobs};
 
@@ -143,6 +143,7 @@ impl Replacer {
         }
 
         let turn = Turn { now, declared, change: &change, jobs, asked: self.asked.take(), refusal };
+        let remedies = turn.remedies();
         let next = self.next(turn);
         if !self.has_checked && follows_check(declared, &change, &next) {
             declared.unverified = vec![FINDINGS_LOST.to_owned()];
@@ -158,17 +159,17 @@ impl Replacer {
                 declared.change = Some(Change { stage: *stage, ..change });
             }
             Next::Over(_, None) if change.removes => {
-                declared.conclude(None);
+                declared.conclude(None, remedies);
                 declared.history.expire_all();
                 return Step::Remove;
             }
             Next::Over(run, error) => {
                 declared.current = run.map(|run| *run).or(declared.current.take());
-                declared.conclude(error);
+                declared.conclude(error, remedies);
             }
             Next::Refused(job, Refusal { why, failure }) => {
                 declared.upgrade.iter_mut().for_each(|upgrade| upgrade.refusal.clone_from(&failure));
-                declared.conclude(Some(format!("{why}\nJob {job} was not changed.")));
+                declared.conclude(Some(format!("{why}\nJob {job} was not changed.")), remedies);
             }
         }
         *self = Self::default();
@@ -214,10 +215,10 @@ impl Replacer {
             Stage::Trying(trial) => {
                 jobs.job(trial.job).map_or_else(|| unknown(trial), |job| self.try_out(&turn, trial, &job))
             }
-            Stage::Ending { trial, why } => {
+            Stage::Ending { trial, why, .. } => {
                 jobs.job(trial.job).map_or_else(|| unknown(trial), |job| turn.end_trial(trial.clone(), &job, why))
             }
-            Stage::Resuming { run, error } => match turn.submit(run) {
+            Stage::Resuming { run, error, .. } => match turn.submit(run) {
                 Ok(Some(step)) => Next::Do(step),
                 Ok(None) => Next::Over(Some(Box::new(run.clone())), error.clone()),
                 Err(why) => not_resumed(run, error.as_deref(), why, turn.now),
@@ -337,13 +338,23 @@ impl Replacer {
             None if job.is_healthy && job.progressed_at > Some(began) => format!(". {STILL_WORKING}."),
             None => String::new(),
         };
-        enter(Stage::Ending { trial: trial.clone(), why: format!("the new version {why} without a checkpoint{cause}") })
+        let why = format!("the new version {why} without a checkpoint{cause}");
+        enter(Stage::Ending { trial: trial.clone(), why, remedies: job.remedies })
     }
 }
 
 impl Turn<'_> {
     fn is_in_place(&self, trial: &Run) -> bool {
         self.declared.current.as_ref().is_some_and(|run| run.job == trial.job)
+    }
+
+    /// Returns the remedies of the last failure that an error of this turn would quote.
+    fn remedies(&self) -> RemedyCodes {
+        match (&self.change.stage, &self.refusal) {
+            (Stage::Ending { remedies, .. }, _) | (Stage::Resuming { remedies, .. }, None) => *remedies,
+            (_, Some(Refusal { failure: Some(failure), .. })) => failure.remedy_codes,
+            _ => RemedyCodes::default(),
+        }
     }
 
     /// Decides what starts, once no job of the declaration runs.
@@ -406,7 +417,9 @@ impl Turn<'_> {
         // A checkpoint may have completed at the last moment. Its output is visible, so there is no way back.
         if job.has_proved_itself(self.is_in_place(&trial)) {
             return match trial.successor(self.change.spare, trial.version.clone()) {
-                Some(run) if job.status != JobStatus::Finished => enter(Stage::Resuming { run, error: None }),
+                Some(run) if job.status != JobStatus::Finished => {
+                    enter(Stage::Resuming { run, error: None, remedies: RemedyCodes::default() })
+                }
                 _ => Next::Over(Some(Box::new(trial)), None),
             };
         }
@@ -435,7 +448,7 @@ impl Turn<'_> {
                 if self.change.restarts {
                     error += " It reads the new secrets too: if one of them is wrong, store its earlier value again.";
                 }
-                enter(Stage::Resuming { run, error: Some(error) })
+                enter(Stage::Resuming { run, error: Some(error), remedies: self.remedies() })
             }
             None => failed(format!("{why}\nNo job was running before this change, and none is running now.")),
         }

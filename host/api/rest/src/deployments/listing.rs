@@ -49,7 +49,7 @@ async fn described(
     let mut deployments = Vec::new();
     for (name, declaration) in found {
         let warnings = health::of_deployment(state, tenant, &declaration, &stats).await;
-        deployments.push(views::deployment_for(client, tenant, &name, &declaration, &warnings, &stats));
+        deployments.push(views::deployment(client, tenant, &name, &declaration, &warnings, &stats));
     }
 
     deployments.retain(|info| !filter.unhealthy || info.is_unhealthy());

@@ -70,7 +70,7 @@ impl Changed {
         query.wait_for(&mut change).await;
 
         let AcceptedChange { id, plan, declaration, mut warnings, .. } = change;
-        let info = views::deployment_for(client, tenant, name, &declaration, &[], &Default::default());
+        let info = views::deployment(client, tenant, name, &declaration, &[], &Default::default());
         let new_version = id.and_then(|id| declaration.history.entry_of(id)).map(|entry| entry.number);
         let has_ended = id.is_some() && declaration.change.is_none();
 

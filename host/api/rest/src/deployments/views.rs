@@ -12,16 +12,6 @@ use crate::client::Client;
 const RECOVERED_AFTER_MS: u64 = 60_000;
 
 pub(crate) fn deployment(
-    tenant: &TenantNamedJobs,
-    name: &DeclaredName,
-    declaration: &Declaration,
-    warnings: &[Warning],
-    stats: &ClusterStats,
-) -> DeploymentInfo {
-    deployment_for(Client::CommandLine, tenant, name, declaration, warnings, stats)
-}
-
-pub(crate) fn deployment_for(
     client: Client,
     tenant: &TenantNamedJobs,
     name: &DeclaredName,
@@ -47,9 +37,9 @@ pub(crate) fn deployment_for(
         _ if matches!(status, DeploymentStatus::Restarting | DeploymentStatus::Failed) => run,
         _ => None,
     };
-    let failing_job = troubled.and_then(|run| tenant.dispatcher().job(run.job).ok());
-    let remedies = failing_job.map(|job| job.remedy_codes()).unwrap_or_default();
-    let failure = troubled.and_then(|run| Some(client.advise(&Jobs::job(tenant, run.job)?.trouble?, remedies)));
+    let facts = troubled.and_then(|run| Jobs::job(tenant, run.job));
+    let remedies = facts.as_ref().map(|job| job.remedies).unwrap_or_default();
+    let failure = facts.and_then(|job| Some(client.advise(&job.trouble?, remedies)));
     let failure = failure.or_else(|| tenant.lacking_slots(declaration).map(|slots| format!("it waits for {slots}")));
 
     DeploymentInfo {
@@ -63,7 +53,7 @@ pub(crate) fn deployment_for(
         job_status,
         jar_id: run.map(|run| run.version.bundle.to_string()),
         savepoint: run.and_then(|run| run.saved_state().cloned()),
-        error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
+        error: client.error_of(declaration),
         failure,
         remedy_codes: remedies.names(),
         waiting_for: tenant.waiting_for(declaration),
@@ -99,7 +89,13 @@ fn status_of(declaration: &Declaration, job_status: Option<JobStatus>) -> Deploy
     }
 }
 
-pub(super) fn version(tenant: &TenantNamedJobs, history: &History, entry: &Entry, role: Role) -> DeploymentVersion {
+pub(super) fn version(
+    client: Client,
+    tenant: &TenantNamedJobs,
+    history: &History,
+    entry: &Entry,
+    role: Role,
+) -> DeploymentVersion {
     let outcome = match entry.verdict {
         Verdict::Pending => VersionOutcome::Pending,
         Verdict::Succeeded => VersionOutcome::Succeeded,
@@ -113,7 +109,7 @@ pub(super) fn version(tenant: &TenantNamedJobs, history: &History, entry: &Entry
         version: entry.number,
         current: history.current == Some(entry.number),
         outcome,
-        error: entry.error.clone(),
+        error: entry.error.as_ref().map(|error| client.advise(error, entry.remedies)),
         unverified: entry.unverified.clone(),
         deployed_by: entry.origin.by.clone(),
         deployed_at: entry.origin.at.or(entry.started_at).map(|at| at.0),

@@ -6,6 +6,7 @@ use millrace_rest_api::{DeploymentStatus, MirrorInfo};
 use millrace_types::{JobId, JobStatus, Role, Warning};
 
 use crate::accumulators;
+use crate::client::Client;
 use crate::deployments::health;
 use crate::deployments::views::deployment;
 use crate::state::RestState;
@@ -14,12 +15,13 @@ pub(super) struct Viewer<'a> {
     pub(super) state: &'a RestState,
     pub(super) tenant: &'a TenantMirrors,
     pub(super) role: Role,
+    pub(super) client: Client,
 }
 
 impl Viewer<'_> {
     pub(super) async fn describe(&self, mirror: Mirror) -> MirrorInfo {
         let Mirror { name, declaration, definition, applied_as, .. } = mirror;
-        let named = deployment(self.tenant.named_jobs(), &name, &declaration, &[], &Default::default());
+        let named = deployment(self.client, self.tenant.named_jobs(), &name, &declaration, &[], &Default::default());
         let mut info = MirrorInfo {
             name: named.name,
             status: if named.status == DeploymentStatus::Paused { DeploymentStatus::Stopped } else { named.status },

@@ -8,6 +8,7 @@ use millrace_rest_api::{DeclarationPlan, DeclarationRequest, DeclaredJob, Declar
 use millrace_types::{JobStatus, Warning};
 
 use crate::body::Body;
+use crate::client::Client;
 use crate::error::RestError;
 use crate::openapi::{delete, get, post, put};
 use crate::path::Path;
@@ -49,7 +50,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
     })
 }
 
-fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -> DeclaredJob {
+fn described(client: Client, tenant: &TenantNamedJobs, name: String, declaration: Declaration) -> DeclaredJob {
     let run = declaration.current.as_ref();
     let (status, state) = match run.map(|run| (run.job, &run.end)) {
         Some((job, None)) => (tenant.dispatcher().job(job).ok().map(|job| job.view.status), None),
@@ -57,7 +58,7 @@ fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -
         Some((_, Some(End::Completed))) => (Some(JobStatus::Finished), None),
         Some((_, Some(End::Unknown))) | None => (None, None),
     };
-    let (last_change, error) = declaration.concluded.unzip();
+    let error = client.error_of(&declaration);
     DeclaredJob {
         name,
         job_id: run.map(|run| run.job.to_string()),
@@ -65,8 +66,8 @@ fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -
         status,
         state,
         change: declaration.change.map(|change| change.id.to_string()),
-        last_change: last_change.map(|id| id.to_string()),
-        error: error.flatten(),
+        last_change: declaration.concluded.map(|(id, _)| id.to_string()),
+        error,
         unverified: declaration.unverified,
         warnings: Vec::new(),
         warning_codes: Vec::new(),
@@ -74,13 +75,23 @@ fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -
 }
 
 /// `GET /declarations/:owner`.
-async fn list(Tenant(tenant): Tenant<TenantNamedJobs>, Path(owner): Path<String>) -> Answer<DeclaredJobs> {
+async fn list(
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    client: Client,
+    Path(owner): Path<String>,
+) -> Answer<DeclaredJobs> {
     let jobs = tenant.declarations(&owner).await?.into_iter();
-    Ok(Json(DeclaredJobs { jobs: jobs.map(|(name, declaration)| described(&tenant, name, declaration)).collect() }))
+    Ok(Json(DeclaredJobs {
+        jobs: jobs.map(|(name, declaration)| described(client, &tenant, name, declaration)).collect(),
+    }))
 }
 
 /// `GET /declarations/:owner/:name`.
-async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named) -> Answer<DeclaredJob> {
+async fn one(
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    client: Client,
+    Path((owner, name)): Named,
+) -> Answer<DeclaredJob> {
     let declaration = tenant.declaration(&owner, &name).await?;
     if declaration.is_empty() {
         return Err(RestError::not_found(format!("{owner} has declared no job {name}")));
@@ -96,7 +107,7 @@ async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named
     Ok(Json(DeclaredJob {
         warnings: Warning::texts(&warnings),
         warning_codes: Warning::codes(&warnings),
-        ..described(&tenant, name, declaration)
+        ..described(client, &tenant, name, declaration)
     }))
 }
 
@@ -104,6 +115,7 @@ async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named
 async fn declare(
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
+    client: Client,
     Path((owner, name)): Named,
     Body(request): Body<DeclarationRequest>,
 ) -> Answer<DeclaredJob> {
@@ -113,7 +125,7 @@ async fn declare(
         change: change.id.map(|id| id.to_string()),
         warnings: Warning::texts(&change.warnings),
         warning_codes: Warning::codes(&change.warnings),
-        ..described(&tenant, name, declaration)
+        ..described(client, &tenant, name, declaration)
     }))
 }
 

@@ -5,7 +5,7 @@
 //! - The current version and the one that ran before it never expire, however many deployments fail.
 //! - Every stored revision of the declaration contains the history, so all of its parts are limited.
 
-use millrace_types::{BundleId, JobId, Timestamp};
+use millrace_types::{BundleId, JobId, RemedyCodes, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::version::Version;
@@ -59,6 +59,9 @@ pub struct Entry {
     pub origin: Origin,
     pub verdict: Verdict,
     pub error: Option<String>,
+    /// What the last remedy in the error recommends.
+    #[serde(default, skip_serializing_if = "RemedyCodes::is_empty")]
+    pub remedies: RemedyCodes,
     pub unverified: Vec<String>,
     /// The jobs that have run it, oldest first, and when the first of them began to.
     pub jobs: Vec<JobId>,
@@ -198,7 +201,13 @@ impl History {
         }
     }
 
-    pub(super) fn conclude(&mut self, verdict: Verdict, error: Option<&str>, unverified: &[String]) {
+    pub(super) fn conclude(
+        &mut self,
+        verdict: Verdict,
+        error: Option<&str>,
+        remedies: RemedyCodes,
+        unverified: &[String],
+    ) {
         if std::mem::take(&mut self.is_cleanup_pending) && verdict == Verdict::Succeeded {
             self.cleans_up = true;
         }
@@ -206,6 +215,7 @@ impl History {
         if let Some(entry) = self.pending_mut() {
             entry.verdict = verdict;
             entry.error = error.map(|error| shortened(error, ERROR_BYTES_MAX));
+            entry.remedies = remedies;
             entry.unverified = unverified.iter().take(NOTES_MAX).map(|note| shortened(note, NOTE_BYTES_MAX)).collect();
         }
     }
@@ -263,6 +273,7 @@ impl History {
             origin: Origin::default(),
             verdict: Verdict::Pending,
             error: None,
+            remedies: RemedyCodes::default(),
             unverified: Vec::new(),
             jobs: Vec::new(),
             started_at: None,

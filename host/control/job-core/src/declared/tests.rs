@@ -97,7 +97,7 @@ fn deploy(declaration: &mut Declaration, to: Version, error: Option<&str>) {
     if error.is_none() {
         declaration.current = Some(Run::new(JOB, to, None));
     }
-    declaration.conclude(error.map(str::to_owned));
+    declaration.conclude(error.map(str::to_owned), RemedyCodes::default());
 }
 
 fn numbers(declaration: &Declaration) -> Vec<u32> {
@@ -215,4 +215,19 @@ fn another_name_of_the_same_state_backend_is_no_change() {
     assert_eq!(stored.differences(&in_memory), ["state.backend.type: redb -> hashmap"]);
     assert!(!stored.runs_like(&in_memory) && !stored.runs_like(&version(1, 1)));
     assert!(!with("pipeline.name", "redb").runs_like(&with("pipeline.name", "disk")));
+}
+
+#[test]
+fn remedies_are_optional_fields_beside_a_stored_error() {
+    let failure = Failure::new(FailureKind::Trap, "").recommending(millrace_types::RemedyCode::InspectState);
+    let trial = Run::new(JOB, version(1, 1), None);
+    let ending = |remedies| Stage::Ending { trial: trial.clone(), why: "why".to_owned(), remedies };
+    let parse = |text: String| serde_json::from_str::<Stage>(&text).unwrap();
+
+    let of_release_0_7 = serde_json::json!({ "Ending": { "trial": trial, "why": "why" } });
+    assert_eq!(parse(of_release_0_7.to_string()), ending(RemedyCodes::default()));
+    assert_eq!(serde_json::to_value(ending(RemedyCodes::default())).unwrap(), of_release_0_7);
+
+    let stage = ending(failure.remedy_codes);
+    assert_eq!(parse(serde_json::to_string(&stage).unwrap()), stage);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_types::{BundleId, JobId, JobStatus, SnapshotKind, Timestamp, TriggerId};
+use millrace_types::{BundleId, JobId, JobStatus, RemedyCodes, SnapshotKind, Timestamp, TriggerId};
 
 use crate::declared::{End, Run, Version};
 
@@ -36,6 +36,8 @@ pub struct JobFacts {
     pub scaled: BTreeMap<String, u32>,
     /// Its last failure, or what it waits for.
     pub trouble: Option<String>,
+    /// What the remedy of that failure recommends.
+    pub remedies: RemedyCodes,
 }
 
 impl JobFacts {

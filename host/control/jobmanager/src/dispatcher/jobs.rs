@@ -12,8 +12,8 @@ use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
 use millrace_types::{
-    BundleId, Failure, FailureKind, JobEnvironment, JobId, JobStatus, RemedyCodes, StateBackendKind, TaskManagerId,
-    Timestamp, Warning, WarningCode,
+    BundleId, Failure, FailureKind, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp,
+    Warning, WarningCode,
 };
 use tokio::time::Instant;
 
@@ -77,11 +77,6 @@ pub struct Submitted {
 }
 
 impl JobInfo {
-    /// Returns the codes of the remedy for its last failure.
-    pub fn remedy_codes(&self) -> RemedyCodes {
-        root_failure(&self.view).map(|failure| failure.remedy_codes).unwrap_or_default()
-    }
-
     /// Returns whether its status says that it has failed, although a user has ended it.
     pub fn has_ended_on_request(&self) -> bool {
         if self.view.status != JobStatus::Failed {

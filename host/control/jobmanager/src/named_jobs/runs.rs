@@ -56,6 +56,7 @@ impl Jobs for TenantNamedJobs {
                 .map(|failure| interface.adapt(&failure).to_string())
                 .or_else(waiting)
                 .or_else(checkpoint),
+            remedies: root_failure(&view).map(|failure| failure.remedy_codes).unwrap_or_default(),
         })
     }
 

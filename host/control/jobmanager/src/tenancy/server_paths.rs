@@ -1,9 +1,8 @@
 //! Removes the cluster's own directories and buckets from a text that a tenant reads.
 //!
-//! Errors are written, logged and stored with all their details, and this is applied when one leaves the cluster.
+//! Errors are logged and stored with all their details. This is applied when one is sent to a tenant.
 
 use std::cmp::Reverse;
-use std::path::Path;
 
 use millrace_types::TenantId;
 
@@ -14,6 +13,9 @@ const SERVER: &str = "<server>";
 
 /// The beginning of the name of a TaskManager's directory. The leader does not know the rest of that path.
 const TASK_MANAGER: &str = "/taskmanager-";
+
+/// How far a path is searched for that name.
+const PATH_BYTES_MAX: usize = 256;
 
 /// How the errors of the S3 library begin. They go on with the endpoint, the bucket and the server's response.
 const S3_ERRORS: [&str; 4] = ["Generic S3 error", "The operation lacked ", "Object at location ", "Error performing "];
@@ -33,7 +35,7 @@ impl ServerPaths {
         let roots = options.policy.files.of_tenant(tenant);
         names.extend(roots.folders().iter().map(|root| (root.display().to_string(), root.display().to_string())));
 
-        let mut add = |path: String, name: &str| names.push((path, name.to_owned()));
+        let mut add = |path: String, name: &str| names.push((path.trim_end_matches('/').to_owned(), name.to_owned()));
         add(folders::savepoints(options, tenant).to_string(), "<savepoints>");
         options.savepoint_dir.iter().for_each(|folder| add(folder.to_string(), "<savepoints>"));
         add(options.checkpoint_dir.to_string(), "<checkpoints>");
@@ -42,7 +44,7 @@ impl ServerPaths {
         roots.reserved_paths().for_each(|path| add(path.display().to_string(), SERVER));
 
         // Guests have a `/` and a `/tmp` of their own.
-        names.retain(|(path, _)| Path::new(path) != "/" && Path::new(path) != "/tmp");
+        names.retain(|(path, _)| !["", "/", "/tmp"].contains(&path.as_str()));
         names.sort_by_key(|(path, _)| Reverse(path.len()));
         Self(names)
     }
@@ -61,8 +63,7 @@ impl ServerPaths {
                 line.contains("Generic S3 error") || line.contains("Error performing ") && line.contains("://");
             match S3_ERRORS.iter().filter_map(|start| line.find(start)).min().filter(|_| has_url) {
                 Some(at) => {
-                    shown
-                        .push(self.renamed(&line[..at]) + "a request to S3 has failed, and the cluster's log says why");
+                    shown.push(self.renamed(&line[..at]) + "a request to S3 has failed, and an admin can see why");
                     // The response is XML, and may have several lines.
                     while lines.next_if(|line| line.trim_start().starts_with('<')).is_some() {}
                 }
@@ -75,7 +76,9 @@ impl ServerPaths {
     fn renamed(&self, line: &str) -> String {
         let (mut shown, mut rest) = (String::new(), line);
         while let Some(next) = rest.chars().next() {
-            let may_begin = !shown.ends_with(|last| is_in_name(last) || last == '/') || shown.ends_with("file://");
+            let is_in_path =
+                shown.ends_with(|last: char| is_in_name(last) || last == '/') && !shown.ends_with("file://");
+            let may_begin = !is_in_path && (next == '/' || rest.starts_with("s3://"));
             let (name, after) =
                 may_begin.then(|| self.name_at(rest)).flatten().unwrap_or(rest.split_at(next.len_utf8()));
             shown += name;
@@ -89,11 +92,15 @@ impl ServerPaths {
         for (path, name) in &self.0 {
             let after = text.strip_prefix(path.as_str());
             if let Some(after) = after.filter(|after| path.ends_with('/') || !after.starts_with(is_in_name)) {
-                return Some((name, after));
+                return Some((name.as_str(), after));
             }
         }
 
-        let path = text.starts_with('/').then(|| text.split([' ', '"']).next())??;
+        let path = text
+            .get(..text.floor_char_boundary(PATH_BYTES_MAX))?
+            .split([' ', '"'])
+            .next()
+            .filter(|it| it.starts_with('/'))?;
         let number = &text[path.find(TASK_MANAGER)? + TASK_MANAGER.len()..];
         let after = number.trim_start_matches(|digit: char| digit.is_ascii_digit());
         (after.len() < number.len() && !after.starts_with(is_in_name)).then_some((SERVER, after))
@@ -153,7 +160,7 @@ mod tests {
                     for path eu/checkpoints/a: Error performing PUT http://s3.internal/vault/eu/checkpoints/a in 1ms - \
                     403 Forbidden: <?xml version=\"1.0\"?>\n<Error><BucketName>vault</BucketName></Error>\nWhat to do: b";
         let expected =
-            "cannot write <checkpoints>/a: a request to S3 has failed, and the cluster's log says why\nWhat to do: b";
+            "cannot write <checkpoints>/a: a request to S3 has failed, and an admin can see why\nWhat to do: b";
         check("s3://vault/eu", &[(text, expected)]);
     }
 }
