@@ -6,6 +6,7 @@ use std::time::Duration;
 use millrace_types::{JobId, TenantId};
 use tokio::time::{sleep, timeout};
 
+use crate::mandates::Mandate;
 use crate::mirrors::adopting::unnamed_mirror_jobs;
 use crate::mirrors::service::TenantMirrors;
 use crate::records::Records;
@@ -33,7 +34,7 @@ pub(super) fn postpone_expiry(records: &Records) -> Vec<TenantId> {
 /// Adopts the mirrors that were started as plain jobs, and lets their tenants' jobs expire again.
 pub(super) async fn adopt_mirrors(services: &Services, tenants: Vec<TenantId>) {
     let adoptions = tenants.into_iter().map(|tenant| {
-        let mirrors = TenantMirrors::new(Scoped::new(&services.named_jobs, &tenant));
+        let mirrors = TenantMirrors::new(Scoped::new(&services.named_jobs, &tenant, &Mandate::CLUSTER));
         let records = services.jobs.records.clone();
         tokio::spawn(async move {
             // Old metadata could replace a mirror's settings with earlier ones.

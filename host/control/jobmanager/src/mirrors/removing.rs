@@ -54,9 +54,10 @@ impl TenantMirrors {
         for removed in others.iter().chain([mirror]) {
             if removed.plan()?.shares_slot_with(&plan) {
                 let name = removed.applied_as.as_ref().unwrap_or(&removed.name);
-                check_stopped(removed, &self.named_jobs().read_declaration(name).await?.1)?;
+                let (revision, declaration) = self.named_jobs().read_declaration(name).await?;
+                check_stopped(removed, &declaration)?;
                 self.delete_mirror_state(removed).await?;
-                self.named_jobs().remove_declaration(name).await?;
+                self.named_jobs().remove_declaration(name, revision).await?;
             }
         }
         Ok(warnings)
