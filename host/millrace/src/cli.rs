@@ -164,11 +164,7 @@ pub(crate) enum Command {
     /// Compile one component. A TaskManager starts this as a process with resource limits, so that a compiler fault
     /// cannot affect its own process.
     #[command(name = "compile-component", hide = true)]
-    CompileComponent {
-        /// Ignored. A running process of release 0.4 passes this flag after an upgrade has replaced its binary.
-        #[arg(long)]
-        cache: Option<PathBuf>,
-    },
+    CompileComponent,
     /// Run an application for the tests of another language's SDK. Its functions run in the process that is connected
     /// to standard input and output.
     #[command(name = "test-harness", hide = true)]

@@ -69,7 +69,7 @@ fn main() -> ExitCode {
             Ok(())
         }
         Command::Man(options) => commands::manual::man(&options),
-        Command::CompileComponent { .. } => return millrace_sandbox::compile_child_main(),
+        Command::CompileComponent => return millrace_sandbox::compile_child_main(),
         Command::TestHarness => commands::harness::run(),
     };
     match outcome {

@@ -16,7 +16,7 @@ use millrace_metadata_core::{
     Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange, TenantRecord,
 };
 use millrace_storage::BlobStore;
-use millrace_types::{BlobKey, JobId, LeaderEpoch, ProtocolVersion, TenantId};
+use millrace_types::{BlobKey, JobId, LeaderEpoch, TenantId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
 use tokio::time::Instant;
 
@@ -181,7 +181,7 @@ impl Records {
     pub(crate) async fn expire_jobs(&self, tenant: &TenantId) {
         let _expiring = self.expiry.read().await;
         let state = self.state();
-        let covers_all = state.version() < ProtocolVersion::MANY_TENANTS || self.begin_full_expiry();
+        let covers_all = self.begin_full_expiry();
         let covered: Vec<&TenantId> = if covers_all { state.tenants().collect() } else { vec![tenant] };
 
         let mut needed = BTreeSet::new();

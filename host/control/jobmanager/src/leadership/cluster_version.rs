@@ -3,8 +3,8 @@
 //! From then on, processes of the previous release are refused. So the leader waits until all of them have been gone
 //! for a while: a TaskManager may only be about to register, and the operator may still want to go back.
 //!
-//! A new cluster has no release to go back to. It records its first version as soon as all members have said what they
-//! can speak, and is not ready before that, because it would refuse deployments.
+//! A new cluster has no release to go back to. Its first leader raises the version as soon as all members have said what
+//! they can speak.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,40 +17,37 @@ use crate::dispatcher::services::JobServices;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The interval while clients wait for the first version.
+/// The interval while the first clients of a new cluster wait.
 const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long the leader of a new cluster waits for the first version before it serves clients anyway.
-const FIRST_VERSION_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the leader of a new cluster waits for the newest version before it serves clients with an older one.
+const FIRST_RAISE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Starts to raise the version. In a new cluster it waits for the first one, so that the first request finds it.
-pub(crate) async fn start(services: &Arc<JobServices>) {
-    let deadline = Instant::now() + FIRST_VERSION_TIMEOUT;
-    tokio::spawn(raise(services.clone(), deadline));
+/// Returns whether no leader has served the cluster yet. Data of a release without versions does not count as new.
+pub(super) fn is_new_cluster(state: &MetadataState) -> bool {
+    state.version() == ProtocolVersion::default() && state.is_unused()
+}
 
-    while awaits_first_version(&services.records.metadata().state()) && Instant::now() < deadline {
+/// Starts to raise the version. In a new cluster it waits for the newest one, so that the first request finds it.
+pub(super) async fn start(services: &Arc<JobServices>, is_new_cluster: bool) {
+    let deadline = Instant::now() + if is_new_cluster { FIRST_RAISE_TIMEOUT } else { Duration::ZERO };
+    tokio::spawn(raise(services.clone(), is_new_cluster, deadline));
+
+    let metadata = services.records.metadata();
+    while metadata.version() < metadata.versions().max && Instant::now() < deadline {
         sleep(FIRST_CHECK_INTERVAL).await;
     }
 }
 
-/// Returns why a new cluster is not ready yet.
-pub(crate) fn unreadiness(state: &MetadataState) -> Option<&'static str> {
-    awaits_first_version(state).then_some("this new cluster waits until each of its members has started once")
-}
-
-/// A cluster that is in use never waits: it may be from a release without versions, and have lost a member.
-fn awaits_first_version(state: &MetadataState) -> bool {
-    state.version() == ProtocolVersion::default() && state.is_unused()
-}
-
 /// Runs until the cluster speaks the newest version of this release, or the tenure ends.
-async fn raise(services: Arc<JobServices>, hurry_until: Instant) {
+async fn raise(services: Arc<JobServices>, is_new_cluster: bool, hurry_until: Instant) {
     let metadata = services.records.metadata();
     let own = metadata.versions();
-    let mut rule = Rule { own, delay: Duration::from_millis(services.options.version_delay_ms), possible_since: None };
+    let delay = Duration::from_millis(services.options.version_delay_ms);
+    let mut rule = Rule { own, delay, skips_delay: is_new_cluster, possible_since: None };
     let mut reported = Vec::new();
 
-    while metadata.state().version() < own.max {
+    while metadata.version() < own.max {
         let behind = processes_behind(&services).await;
         if !behind.is_empty() && behind != reported {
             let processes = behind.iter().map(Process::describe).collect::<Vec<_>>().join(", ");
@@ -58,9 +55,9 @@ async fn raise(services: Arc<JobServices>, hurry_until: Instant) {
             tracing::info!(%version, processes, "the cluster keeps its protocol version because older processes may still be present");
         }
 
-        let state = metadata.state();
-        let version = rule.version_to_record(Instant::now(), state.version(), state.is_unused(), &behind);
-        if version > state.version() {
+        let recorded = metadata.version();
+        let version = rule.version_to_record(Instant::now(), recorded, &behind);
+        if version > recorded {
             match metadata.propose(Command::RaiseVersion { version }).await {
                 Ok(_) => tracing::info!(%version, "the cluster speaks this protocol version from now on"),
                 Err(error) => tracing::debug!(%error, "the cluster's version could not be recorded"),
@@ -68,9 +65,7 @@ async fn raise(services: Arc<JobServices>, hurry_until: Instant) {
         }
 
         reported = behind;
-        let is_urgent = awaits_first_version(&state) && Instant::now() < hurry_until;
-        drop(state);
-        sleep(if is_urgent { FIRST_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;
+        sleep(if Instant::now() < hurry_until { FIRST_CHECK_INTERVAL } else { CHECK_INTERVAL }).await;
     }
 }
 
@@ -112,33 +107,29 @@ struct Rule {
     /// The leader's versions.
     own: VersionRange,
     delay: Duration,
+    /// Set in a new cluster, until a process of the previous release has answered.
+    skips_delay: bool,
     /// The highest version that all processes can speak, and since when they can.
     possible_since: Option<(ProtocolVersion, Instant)>,
 }
 
 impl Rule {
     /// Returns the version that the metadata should have now.
-    fn version_to_record(
-        &mut self,
-        now: Instant,
-        recorded: ProtocolVersion,
-        is_unused: bool,
-        behind: &[Process],
-    ) -> ProtocolVersion {
+    fn version_to_record(&mut self, now: Instant, recorded: ProtocolVersion, behind: &[Process]) -> ProtocolVersion {
         // A member that does not answer may return with any release.
         let oldest = VersionRange { max: self.own.min, ..self.own };
         let possible = self.own.highest_common(behind.iter().map(|process| process.versions.unwrap_or(oldest)));
 
-        if recorded == ProtocolVersion::default() {
-            // A majority elects a leader before the last member has started. If the oldest version were recorded for
-            // that member, the next step would count as an upgrade and wait for the delay.
-            let awaits_member = behind.iter().any(|process| process.versions.is_none());
-            return if is_unused && awaits_member { recorded } else { possible };
+        // A majority elects a leader before the last member has started.
+        if self.skips_delay && behind.iter().all(|process| process.versions.is_some()) {
+            // Only the presence of an older process ends the exception, so that a failed write is repeated at once.
+            self.skips_delay = possible == self.own.max;
+            return recorded.max(possible);
         }
 
         self.possible_since.take_if(|(known, _)| *known != possible);
         let (_, since) = *self.possible_since.get_or_insert((possible, now));
-        if now.duration_since(since) >= self.delay { recorded.max(possible) } else { self.own.spoken(recorded) }
+        if now.duration_since(since) >= self.delay { recorded.max(possible) } else { recorded }
     }
 }
 
@@ -146,13 +137,12 @@ impl Rule {
 mod tests {
     use super::*;
 
-    const NONE: ProtocolVersion = ProtocolVersion(0);
-    const OWN: VersionRange = VersionRange { min: ProtocolVersion(14), max: ProtocolVersion(18) };
-    const OLDER: VersionRange = VersionRange { min: ProtocolVersion(14), max: ProtocolVersion(17) };
+    const OLDER: VersionRange = VersionRange::THIS_RELEASE;
+    const OWN: VersionRange = OLDER.of_next_release();
     const DELAY: Duration = Duration::from_secs(10);
 
-    fn rule() -> Rule {
-        Rule { own: OWN, delay: DELAY, possible_since: None }
+    fn rule(is_new_cluster: bool) -> Rule {
+        Rule { own: OWN, delay: DELAY, skips_delay: is_new_cluster, possible_since: None }
     }
 
     fn member(versions: Option<VersionRange>) -> [Process; 1] {
@@ -161,35 +151,29 @@ mod tests {
 
     #[test]
     fn a_new_cluster_takes_the_newest_version_as_soon_as_its_last_member_answers() {
-        let (mut rule, now) = (rule(), Instant::now());
+        let (mut rule, now) = (rule(true), Instant::now());
 
-        assert_eq!(rule.version_to_record(now, NONE, true, &member(None)), NONE);
-        assert_eq!(rule.version_to_record(now + 2 * DELAY, NONE, true, &member(None)), NONE);
-        assert_eq!(rule.version_to_record(now + 2 * DELAY, NONE, true, &[]), OWN.max);
+        assert_eq!(rule.version_to_record(now, OWN.min, &member(None)), OWN.min);
+        assert_eq!(rule.version_to_record(now, OWN.min, &[]), OWN.max);
     }
 
     #[test]
     fn a_new_cluster_with_an_older_member_is_upgraded_like_any_other() {
-        let (mut rule, now) = (rule(), Instant::now());
+        let (mut rule, now) = (rule(true), Instant::now());
 
-        assert_eq!(rule.version_to_record(now, NONE, true, &member(Some(OLDER))), OLDER.max);
-        assert_eq!(rule.version_to_record(now, OLDER.max, true, &[]), OLDER.max);
-        assert_eq!(rule.version_to_record(now + DELAY, OLDER.max, true, &[]), OWN.max);
+        assert_eq!(rule.version_to_record(now, OWN.min, &member(Some(OLDER))), OLDER.max);
+        assert_eq!(rule.version_to_record(now, OLDER.max, &[]), OLDER.max);
+        assert_eq!(rule.version_to_record(now + DELAY, OLDER.max, &[]), OWN.max);
     }
 
     #[test]
     fn a_silent_member_holds_the_version_and_restarts_the_delay() {
-        let (mut rule, now) = (rule(), Instant::now());
+        let (mut rule, now) = (rule(false), Instant::now());
 
-        assert_eq!(rule.version_to_record(now, OLDER.max, false, &[]), OLDER.max);
-        assert_eq!(rule.version_to_record(now + DELAY, OLDER.max, false, &member(None)), OLDER.max);
-        assert_eq!(rule.version_to_record(now + 3 * DELAY, OLDER.max, false, &member(None)), OLDER.max);
-        assert_eq!(rule.version_to_record(now + 3 * DELAY, OLDER.max, false, &[]), OLDER.max);
-        assert_eq!(rule.version_to_record(now + 4 * DELAY, OLDER.max, false, &[]), OWN.max);
-    }
-
-    #[test]
-    fn a_cluster_in_use_records_the_oldest_version_for_a_silent_member() {
-        assert_eq!(rule().version_to_record(Instant::now(), NONE, false, &member(None)), OWN.min);
+        assert_eq!(rule.version_to_record(now, OLDER.max, &[]), OLDER.max);
+        assert_eq!(rule.version_to_record(now + DELAY, OLDER.max, &member(None)), OLDER.max);
+        assert_eq!(rule.version_to_record(now + 3 * DELAY, OLDER.max, &member(None)), OLDER.max);
+        assert_eq!(rule.version_to_record(now + 3 * DELAY, OLDER.max, &[]), OLDER.max);
+        assert_eq!(rule.version_to_record(now + 4 * DELAY, OLDER.max, &[]), OWN.max);
     }
 }

@@ -49,7 +49,7 @@ impl Group {
 
     /// Returns why the group cannot count on this member yet, so that no other member should be restarted.
     pub fn unreadiness(&self) -> Option<&'static str> {
-        self.metadata.unreadiness().or_else(|| super::cluster_version::unreadiness(&self.metadata.state()))
+        self.metadata.unreadiness()
     }
 
     /// Returns the contents of a backup file, with every decision that was acknowledged before this call.

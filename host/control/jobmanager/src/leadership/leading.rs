@@ -34,7 +34,7 @@ use crate::job_master::launcher::Launcher;
 use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
-use crate::leadership::{ledger, migrations, token_rule};
+use crate::leadership::{cluster_version, ledger, migrations, token_rule};
 use crate::monitoring::failures;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::job_logs::JobLogs;
@@ -207,6 +207,8 @@ async fn services(
         tokio::spawn(supervisor.run(metadata.clone()));
     }
     let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger, writes);
+    let is_new_cluster = cluster_version::is_new_cluster(&records.state());
+    migrations::record_oldest_version(&records).await?;
     let tenants_with_mirrors = migrations::postpone_expiry(&records);
     token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
@@ -281,7 +283,7 @@ async fn services(
         monitoring,
         runtime,
     });
-    super::cluster_version::start(&jobs).await;
+    cluster_version::start(&jobs, is_new_cluster).await;
 
     let services = Arc::new(Services::new(jobs, streams, files, readers));
     housekeeping::start(&services);

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use millrace_metadata_core::Command;
 use millrace_types::{JobId, TenantId};
 use tokio::time::{sleep, timeout};
 
+use crate::error::DispatcherError;
 use crate::mandates::Mandate;
 use crate::mirrors::adopting::unnamed_mirror_jobs;
 use crate::mirrors::service::TenantMirrors;
@@ -18,6 +20,19 @@ const ADOPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The pause after a failed adoption, and between two checks whether an adopted job has ended.
 const ADOPTION_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Records this release's oldest protocol version in a new cluster, and after an offline upgrade that skips a release.
+/// Call this before any other write, because no other code expects an older version. It needs no delay: processes that
+/// cannot speak that version are refused already.
+pub(super) async fn record_oldest_version(records: &Records) -> Result<(), DispatcherError> {
+    let metadata = records.metadata();
+    let version = metadata.versions().min;
+    if records.state().version() < version {
+        metadata.propose(Command::RaiseVersion { version }).await?;
+        tracing::info!(%version, "the cluster speaks this protocol version from now on");
+    }
+    Ok(())
+}
 
 /// Keeps the jobs of the tenants whose mirrors have to be adopted, and returns those tenants. Call this before any job
 /// can end, because that starts an expiry, and only a job's record knows what a stopped mirror excludes.

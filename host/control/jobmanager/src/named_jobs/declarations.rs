@@ -241,7 +241,7 @@ impl TenantNamedJobs {
         if let Some(is_wanted) = request.cleans_up {
             declaration.history.request_cleanup(is_wanted);
         }
-        declaration.begin(change, self.has_history(name).then_some(origin));
+        declaration.begin(change, name.rules().keeps_history.then_some(origin));
 
         self.start_change(name, revision, &declaration, None).await?;
         tracing::info!(tenant = %self.tenant, %name, change = %id, "a change of a declared job was accepted");

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage, Version};
-use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion, Warning, WarningCode};
+use millrace_types::{BundleId, JobId, JobStatus, Warning, WarningCode};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, timeout_at};
 
@@ -97,7 +97,6 @@ impl TenantNamedJobs {
         settings: VersionSettings,
         by: &Principal,
     ) -> Result<(AcceptedChange, Vec<Warning>), DispatcherError> {
-        self.check_release_supports("deployments")?;
         let (_, declaration) = self.read_declaration(name).await?;
 
         let protection = self.protect_artifacts().await;
@@ -171,7 +170,6 @@ impl TenantNamedJobs {
         goal: Goal,
         by: &Principal,
     ) -> Result<AcceptedChange, DispatcherError> {
-        self.check_release_supports("deployments")?;
         let declaration = self.deployment(name).await?;
         let mut warnings = Vec::new();
         match goal {
@@ -228,16 +226,5 @@ impl TenantNamedJobs {
             end_of(&self.mandate, change.id, &mut ends, DEFAULT_WAIT).await;
         }
         Ok(())
-    }
-
-    /// Refuses a feature whose declarations a leader of release 0.5 would not understand.
-    pub(crate) fn check_release_supports(&self, feature: &str) -> Result<(), DispatcherError> {
-        if self.supports_deployments() {
-            return Ok(());
-        }
-        Err(DispatcherError::Conflict(format!(
-            "{feature} need release 0.6 on all processes: wait until `millrace cluster status` shows protocol version {}",
-            ProtocolVersion::DEPLOYMENTS
-        )))
     }
 }

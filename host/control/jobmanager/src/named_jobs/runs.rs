@@ -6,7 +6,7 @@ use millrace_graph::{JobGraph, JobVertex};
 use millrace_job_core::declared::{Declaration, Kind, Run, Version};
 use millrace_job_core::replacing::{JobFacts, Jobs};
 use millrace_metadata_core::JobSubmission;
-use millrace_types::{ExecutionState, JobId, JobStatus, ProtocolVersion, Quota, TriggerId};
+use millrace_types::{ExecutionState, JobId, JobStatus, Quota, TriggerId};
 
 use crate::checkpoints::checkpoint_folders::restore_folder;
 use crate::clock;
@@ -66,15 +66,6 @@ impl Jobs for TenantNamedJobs {
 }
 
 impl TenantNamedJobs {
-    /// Returns false while a leader of release 0.5 might rewrite a declaration, and drop what it does not know.
-    pub(super) fn supports_deployments(&self) -> bool {
-        self.service.records.state().version() >= ProtocolVersion::DEPLOYMENTS
-    }
-
-    pub(super) fn has_history(&self, name: &DeclaredName) -> bool {
-        name.rules().keeps_history && self.supports_deployments()
-    }
-
     /// Notes what has become of a declaration's job.
     pub(crate) fn update(&self, name: &DeclaredName, declaration: &mut Declaration) {
         // Rewriting a finished upgrade could collide with the next one.
@@ -97,7 +88,7 @@ impl TenantNamedJobs {
         }
         run.note_end(self);
 
-        if declaration.change.is_none() && self.has_history(name) {
+        if declaration.change.is_none() && name.rules().keeps_history {
             declaration.history.adopt(run.job, &run.version, clock::now());
         }
     }
