@@ -1290,7 +1290,6 @@ export type components = {
             /** @enum {string} */
             role: "viewer" | "operator" | "developer" | "admin";
             tenant: string;
-            "tokens-waived"?: boolean;
         };
         SignIn: {
             token: string;

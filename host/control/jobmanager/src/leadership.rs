@@ -10,4 +10,3 @@ pub(crate) mod ledger;
 mod migrations;
 pub(crate) mod own_storage;
 pub(crate) mod recovery;
-mod token_rule;

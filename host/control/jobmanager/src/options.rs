@@ -25,8 +25,6 @@ use crate::secret_keys::SecretKeys;
 pub struct JobManagerOptions {
     /// An admin token chosen in the configuration.
     pub admin_token: Option<AdminToken>,
-    /// Whether the configuration asks for tokens, or names an admin token or an identity provider.
-    pub has_credentials: bool,
     /// How connections to TaskManagers and other JobManagers are secured.
     pub tls: PeerTls,
     /// The default parallelism of runs: Flink's `parallelism.default`.
@@ -318,7 +316,6 @@ impl Default for JobManagerOptions {
     fn default() -> Self {
         let unset = Self {
             admin_token: None,
-            has_credentials: false,
             tls: PeerTls::default(),
             default_parallelism: 1,
             buffer_timeout_ms: 0,

@@ -149,13 +149,11 @@ impl TokenRecord {
     }
 }
 
-/// Whether clients need tokens where the configuration leaves it open. The rule only ever moves towards `Required`.
+/// Whether a leader of release 0.7 or earlier asks for tokens. Stored states and logs have it, and it has no effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum TokenRule {
-    /// No leader has decided yet. Counts as `Required`.
+pub(crate) enum TokenRule {
     #[default]
     Undecided,
-    /// The cluster is from a release without tokens and has never had one, so its clients have none.
     Waived,
     Required,
 }

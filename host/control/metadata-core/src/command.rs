@@ -188,7 +188,7 @@ pub enum Command {
         tenant: TenantId,
         brokers: BTreeSet<String>,
     },
-    /// Sets the [`crate::TokenRule`]. Tokens are waived only if they have never been required or created.
+    /// In older logs.
     DecideTokens {
         may_waive: bool,
     },

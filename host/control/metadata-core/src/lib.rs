@@ -35,9 +35,7 @@ mod suspensions;
 mod tokens;
 mod usage;
 
-pub use access::{
-    CatalogRecord, Creator, RemovedTenant, SealedSecret, TenantRecord, TokenRecord, TokenRule, TokenScope,
-};
+pub use access::{CatalogRecord, Creator, RemovedTenant, SealedSecret, TenantRecord, TokenRecord, TokenScope};
 pub use alert::{Alert, AlertKind, Delivery, Webhook};
 pub use command::{Applied, CatchUp, Command, Response, TenantChange, UploadId};
 pub use failures::{FailureRecord, add_failures};

@@ -214,10 +214,6 @@ impl MetadataState {
         digests.filter_map(|digest| Some((TokenId::from(digest), self.tokens.get(&digest)?)))
     }
 
-    pub fn token_rule(&self) -> TokenRule {
-        self.token_rule
-    }
-
     /// Returns the tenants that were added. The default tenant is built in, and is included only if it has a record.
     pub fn added_tenants(&self) -> impl Iterator<Item = (&TenantId, &Arc<TenantRecord>)> {
         self.records.iter()

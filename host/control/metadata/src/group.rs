@@ -42,8 +42,6 @@ pub(crate) struct Group {
     pub(crate) has_place: Arc<AtomicBool>,
     /// How often this member's file was synced.
     pub(crate) syncs: Arc<AtomicU64>,
-    /// [`crate::MetadataHandle::is_from_before_tokens`].
-    pub(crate) is_from_before_tokens: bool,
 }
 
 impl std::fmt::Debug for Group {

@@ -172,12 +172,6 @@ impl MetadataHandle {
         LeadershipWatch { leadership: self.leadership.clone() }
     }
 
-    /// Returns whether a release without tokens created this member's file, and no release that required them has
-    /// written to it since.
-    pub fn is_from_before_tokens(&self) -> bool {
-        self.group.is_from_before_tokens
-    }
-
     /// Returns the status of the group, as this member sees it.
     pub fn status(&self) -> GroupStatus {
         self.group.status()

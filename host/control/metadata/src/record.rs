@@ -36,16 +36,6 @@ pub(crate) fn missing_fields(record: &[u8]) -> &'static [u8] {
     }
 }
 
-/// Returns whether a release without tokens wrote a record.
-pub(crate) fn is_from_before_tokens(record: &[u8]) -> bool {
-    record.first() == Some(&6)
-}
-
-/// Returns whether a record is from a release that required tokens, and did not store that it did.
-pub(crate) fn implies_tokens(record: &[u8]) -> bool {
-    matches!(record.first(), Some(7..=9))
-}
-
 const HEADER_BYTES: usize = 1 + 8;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -65,13 +55,9 @@ fn seed(version: u8, place: u64) -> u64 {
 
 /// Returns the record with this payload for this position.
 pub(crate) fn seal(place: u64, payload: &[u8]) -> Vec<u8> {
-    seal_as(VERSION, place, payload)
-}
-
-pub(crate) fn seal_as(version: u8, place: u64, payload: &[u8]) -> Vec<u8> {
     let mut record = Vec::with_capacity(HEADER_BYTES + payload.len());
-    record.push(version);
-    record.extend_from_slice(&xxh3_64_with_seed(payload, seed(version, place)).to_le_bytes());
+    record.push(VERSION);
+    record.extend_from_slice(&xxh3_64_with_seed(payload, seed(VERSION, place)).to_le_bytes());
     record.extend_from_slice(payload);
     record
 }

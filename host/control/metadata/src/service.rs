@@ -277,7 +277,6 @@ impl Starting {
         let log = LogStorage::new(disk.clone(), &loaded, snapshots.covered(), Arc::clone(&appended));
         let syncs = Arc::clone(&disk.store.syncs);
         let admission = Arc::new(Admission::new(loaded.last.is_some(), snapshots.covered()));
-        let is_from_before_tokens = loaded.is_from_before_tokens;
         let timing = options.timing;
         let promise = Promise::new(timing.election_timeout, loaded.leader_timeout_ms, log.last(), disk.downgrade());
         let machine = Machine::new(disk, Arc::clone(&snapshots), loaded, published, options.versions);
@@ -337,7 +336,6 @@ impl Starting {
             has_decided: Arc::default(),
             has_place: Arc::new(AtomicBool::new(!options.follows_peers)),
             syncs,
-            is_from_before_tokens,
         };
         if is_alone(options.member, &raft).await {
             let leads = wait_to_lead(&raft, &fault, leadership.clone(), last_index);

@@ -84,8 +84,6 @@ pub(crate) struct Loaded {
     pub(crate) generation: u64,
     /// The state of the snapshot, or an empty one without a snapshot.
     pub(crate) state: MetadataState,
-    /// [`crate::MetadataHandle::is_from_before_tokens`].
-    pub(crate) is_from_before_tokens: bool,
 }
 
 impl Store {

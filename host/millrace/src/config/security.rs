@@ -117,12 +117,6 @@ impl Configuration {
         Ok(Some(listen.to_owned()))
     }
 
-    /// Returns whether the options ask for tokens, or name any that clients may use.
-    pub(crate) fn has_credentials(&self) -> Result<bool> {
-        let names_some = [ADMIN_TOKEN, OIDC_ISSUER].into_iter().any(|key| !self.text(key).is_empty());
-        Ok(names_some || self.flag(AUTHENTICATION)? == Some(true))
-    }
-
     /// Returns the admin token that the user has chosen.
     pub(crate) fn admin_token(&self) -> Result<Option<AdminToken>> {
         let token = self.text(ADMIN_TOKEN);

@@ -199,7 +199,6 @@ pub(crate) fn job_manager_options(
     let private_checkpoint_dir = StorageLocation::Local(data_dir.join("checkpoints"));
     let mut options = JobManagerOptions {
         admin_token: configuration.admin_token()?,
-        has_credentials: configuration.has_credentials()?,
         tenants_dir: tenants_dir(shared.as_ref(), data_dir)?,
         tls: configuration.peer_tls()?,
         default_parallelism: configuration.count(config::PARALLELISM)?,

@@ -34,7 +34,7 @@ use crate::job_master::launcher::Launcher;
 use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
-use crate::leadership::{cluster_version, ledger, migrations, token_rule};
+use crate::leadership::{cluster_version, ledger, migrations};
 use crate::monitoring::failures;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::job_logs::JobLogs;
@@ -210,7 +210,6 @@ async fn services(
     let is_new_cluster = cluster_version::is_new_cluster(&records.state());
     migrations::record_oldest_version(&records).await?;
     let tenants_with_mirrors = migrations::postpone_expiry(&records);
-    token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {
         stats: StatsStore::new(gateways.clone()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace_metadata_core::limits::USAGE_MONTHS_MAX;
-use millrace_metadata_core::{Command, Creator, MetadataState, Rejection, TokenRecord, TokenRule, TokenScope};
+use millrace_metadata_core::{Command, Creator, MetadataState, Rejection, TokenRecord, TokenScope};
 use millrace_types::{JobId, JobStatus, Quota, Role, TenantId, Timestamp, TokenId, Usage};
 
 use crate::support::{add_bundle, bundle, digest, done, job_id, set_status, submission, tenant};
@@ -65,24 +65,6 @@ fn the_default_tenant_stays_with_its_tokens() {
     let removed = state.apply(Command::RemoveTenant { tenant: owner.clone(), at: Timestamp(9) });
     assert_eq!(removed, Err(Rejection::TenantStays(owner)));
     assert!(state.token(&digest(1)).is_some());
-}
-
-#[test]
-fn tokens_that_were_once_required_or_created_are_never_waived() {
-    let owner = TenantId::default_tenant();
-    let waive = Command::DecideTokens { may_waive: true };
-    let add = add_token(1, token(&owner, 1, None));
-    let revoke = Command::RevokeToken { tenant: owner, token: TokenId::from(digest(1)) };
-    for ending in [vec![Command::DecideTokens { may_waive: false }], vec![add, revoke]] {
-        let mut state = MetadataState::default();
-        done(&mut state, waive.clone());
-        assert_eq!(state.token_rule(), TokenRule::Waived);
-        for command in ending {
-            done(&mut state, command);
-        }
-        assert!(!state.apply(waive.clone()).unwrap().changed);
-        assert_eq!(state.token_rule(), TokenRule::Required);
-    }
 }
 
 #[test]

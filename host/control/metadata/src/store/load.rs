@@ -13,7 +13,7 @@ use super::sealed::{read_sealed, unreadable};
 use super::snapshot::read_snapshot;
 use super::{
     COMMITTED_KEY, COMMITTED_PLACE, FORMAT, FORMAT_KEY, LOG, Loaded, MEMBER_KEY, MEMBER_PLACE, META, PURGED_KEY,
-    PURGED_PLACE, SNAPSHOT_KEY, Store, VOTE_KEY, VOTE_PLACE, Write, WriteError,
+    PURGED_PLACE, Store, VOTE_KEY, VOTE_PLACE, Write, WriteError,
 };
 use crate::error::MetadataError;
 use crate::options::MetadataOptions;
@@ -44,8 +44,6 @@ impl Store {
             return Err(MetadataError::corrupt(path, what));
         }
         let blanks = check_log(&txn, options, &mut loaded)?;
-        loaded.is_from_before_tokens =
-            is_from_before_tokens(&txn).map_err(|cause| MetadataError::while_opening(path, cause))?;
         tracing::info!(
             path = %path.display(), vote = ?loaded.vote, last = ?loaded.last, snapshot = ?covered,
             "opened the metadata store"
@@ -121,23 +119,6 @@ fn check_log(
     } else {
         Err(MetadataError::UnreadableEntries { path: path.clone(), entries: unreadable_entries })
     }
-}
-
-/// Returns whether a release without tokens created the file, and no release that required them has written to it. The
-/// member's id is written only once, so its version is that of the file's creator.
-fn is_from_before_tokens(txn: &ReadTransaction) -> Result<bool, redb::Error> {
-    if !read_sealed(txn, MEMBER_KEY)?.is_some_and(|sealed| record::is_from_before_tokens(&sealed))
-        || read_sealed(txn, SNAPSHOT_KEY)?.is_some_and(|sealed| record::implies_tokens(&sealed))
-    {
-        return Ok(false);
-    }
-    let log = txn.open_table(LOG)?;
-    for entry in log.iter()? {
-        if record::implies_tokens(entry?.1.value()) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 /// Returns the id of an unreadable entry. The id precedes the contents and may be intact. Otherwise the leader id is

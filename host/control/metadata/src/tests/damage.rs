@@ -66,24 +66,6 @@ fn change<K: redb::Key, T>(
 }
 
 #[test]
-fn only_a_file_that_no_release_with_tokens_has_written_is_from_before_tokens() {
-    let folder = tempfile::tempdir().unwrap();
-    for (creator, writer, expected) in [(6, 6, true), (6, 10, true), (6, 9, false), (9, 10, false), (10, 10, false)] {
-        let options = write(&folder.path().join(format!("{creator}-{writer}.redb")), 7);
-        let db = Database::open(&options.path).unwrap();
-        let member = record::seal_as(creator, 5, &1u64.to_le_bytes());
-        change(META, |meta| meta.insert("member", member.as_slice()).map(drop))(&db).unwrap();
-        change(LOG, |log| {
-            let sealed = log.remove(7)?.unwrap().value().to_vec();
-            log.insert(7, record::seal_as(writer, 7, record::open(7, &sealed).unwrap()).as_slice()).map(drop)
-        })(&db)
-        .unwrap();
-        drop(db);
-        assert_eq!(open(&options).unwrap().1.is_from_before_tokens(), expected, "{creator}, {writer}");
-    }
-}
-
-#[test]
 fn a_missing_or_changed_entry_is_named() {
     let cases: [(MetadataError, &str); 6] = [
         (error_after(change(LOG, |log| log.remove(6).map(drop))), "log entry 7 where 6 was expected"),
