@@ -114,10 +114,9 @@ async fn the_settings_of_a_run_are_shown() -> Result<()> {
     let config = cluster.client.checkpoint_config(&job).await?;
     assert_eq!((config.mode.as_str(), config.timeout, config.interval), ("at_least_once", 60_000, i64::MAX));
     assert_eq!(config.state_backend, "RedbStateBackend");
-    // The run is stored with the backend's former name, which a leader of release 0.3 can read.
     let (_, shown) = cluster.client.raw(Method::GET, &format!("/jobs/{job}/jobmanager/config"), None).await?;
     let shown: Vec<Value> = serde_json::from_str(&shown)?;
-    for (key, value) in [("state.backend.type", "redb"), ("state.backend.disk.cache-size", "7 gb")] {
+    for (key, value) in [("state.backend.type", "disk"), ("state.backend.disk.cache-size", "7 gb")] {
         assert!(shown.contains(&json!({ "key": key, "value": value })), "{key}: {shown:?}");
     }
     let statistics = cluster.client.checkpoints(&job).await?;

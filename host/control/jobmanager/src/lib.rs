@@ -67,8 +67,7 @@ pub use job::declared_name::DeclaredName;
 pub use job::operations::Outcome;
 pub use job::results::{ResultRows, ResultsError};
 pub use job::run_settings::{
-    ClaimMode, RECOVERY_PATH, RUN_OPTIONS, RunSettings, inline_bytes, portable_value, recovery_options,
-    run_option_keys, state_backend,
+    ClaimMode, RECOVERY_PATH, RUN_OPTIONS, RunSettings, inline_bytes, recovery_options, run_option_keys, state_backend,
 };
 pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;

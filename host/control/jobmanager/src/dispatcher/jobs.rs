@@ -26,7 +26,7 @@ use crate::dispatcher::{claims, warnings};
 use crate::error::DispatcherError;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError, collects};
-use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max, portable_options};
+use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max};
 use crate::job::views::root_failure;
 use crate::job::views::{current_view, live_tasks};
 use crate::job_master::inbox::MasterInput;
@@ -185,7 +185,7 @@ impl TenantDispatcher {
             args: request.args,
             env,
             default_parallelism: parallelism,
-            settings: portable_options(request.options),
+            settings: request.options,
             graph_digest: plan.graph_digest,
             stream_graph: Bytes::from(postcard::to_stdvec(&plan.stream_graph).map_err(encode)?),
             job_graph: Bytes::from(postcard::to_stdvec(&plan.job_graph).map_err(encode)?),

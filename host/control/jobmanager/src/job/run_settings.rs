@@ -532,20 +532,6 @@ fn non_empty(value: OptionValue<'_>) -> Option<String> {
     Some(value.0.to_owned()).filter(|text| !text.is_empty())
 }
 
-/// Returns an option's value as it is stored or given to another process. During a rolling upgrade that process may be
-/// of release 0.3, which refuses the backend `disk` and knows it as `redb`.
-pub fn portable_value<'a>(key: &str, value: &'a str) -> &'a str {
-    if key == STATE_BACKEND && value.trim().eq_ignore_ascii_case("disk") { "redb" } else { value }
-}
-
-/// Returns the options of a run as they are stored: see [`portable_value`].
-pub(crate) fn portable_options(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
-    if let Some(value) = options.get_mut(STATE_BACKEND) {
-        *value = portable_value(STATE_BACKEND, value).to_owned();
-    }
-    options
-}
-
 pub fn state_backend(value: &str) -> Result<StateBackendKind, String> {
     StateBackendKind::named(value)
         .ok_or_else(|| "write hashmap for state in memory, or disk for state on disk".to_owned())

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::plan::{MirrorPlan, Snapshots};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
-use crate::job::run_settings::portable_options;
 
 /// A mirror's declaration, and the definition in it.
 #[derive(Debug, Clone)]
@@ -95,7 +94,7 @@ pub(super) fn version(
         args: Vec::new(),
         env: Default::default(),
         parallelism: None,
-        options: portable_options(plan.options.clone()),
+        options: plan.options.clone(),
         generation: 0,
         start_from: None,
         allow_non_restored_state: false,

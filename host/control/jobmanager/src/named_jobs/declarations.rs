@@ -15,7 +15,6 @@ use tokio::sync::{OwnedRwLockReadGuard, broadcast};
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
-use crate::job::run_settings::portable_options;
 use crate::mandates::Mandate;
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::tenancy::access::Principal;
@@ -97,8 +96,7 @@ impl TenantNamedJobs {
     pub async fn preview(&self, owner: &str, name: &str, to: Option<&Version>) -> Result<Plan, DispatcherError> {
         let name = DeclaredName::new(owner, name)?;
         let (_, declaration) = self.read_declaration(&name).await?;
-        let to = to.cloned().map(portable);
-        self.checked_plan(&name, &declaration, to.as_ref()).await.map(|(plan, _)| plan)
+        self.checked_plan(&name, &declaration, to).await.map(|(plan, _)| plan)
     }
 
     /// Accepts a version, or stops the job. The leader completes the change by itself. A request for what is under
@@ -110,7 +108,7 @@ impl TenantNamedJobs {
         to: Option<Version>,
         by: &Principal,
     ) -> Result<AcceptedChange, DispatcherError> {
-        let goal = Goal::from(to.map(portable));
+        let goal = Goal::from(to);
         let request = ChangeRequest { by: self.author(by), cleans_up: Some(false), ..ChangeRequest::new(goal) };
         self.request_change(&DeclaredName::new(owner, name)?, &request).await
     }
@@ -120,7 +118,7 @@ impl TenantNamedJobs {
         name: DeclaredName,
         to: Option<Version>,
     ) -> Result<Option<JobId>, DispatcherError> {
-        let request = ChangeRequest::new(Goal::from(to.map(portable)));
+        let request = ChangeRequest::new(Goal::from(to));
         Ok(self.request_change(&name, &request).await?.id)
     }
 
@@ -288,10 +286,4 @@ impl TenantNamedJobs {
             DECLARED_BYTES_MAX >> 20
         )))
     }
-}
-
-/// Returns a version as it is stored and compared. So a file that comes to say `disk` for `redb` restarts no job.
-fn portable(mut version: Version) -> Version {
-    version.options = portable_options(version.options);
-    version
 }

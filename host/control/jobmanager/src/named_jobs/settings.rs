@@ -6,7 +6,6 @@ use millrace_job_core::declared::{DEFAULT_TIMEOUT_MS, Declaration, Version};
 use millrace_types::BundleId;
 
 use crate::dispatcher::bundles::DEFAULT_CHECKPOINTS;
-use crate::job::run_settings::portable_options;
 use crate::named_jobs::service::TenantNamedJobs;
 use crate::planning::binding::Binding;
 
@@ -42,7 +41,7 @@ impl VersionSettings {
 impl TenantNamedJobs {
     /// Returns the version of a deployment. It takes checkpoints unless its own options or the cluster's decide that.
     pub fn version_of(&self, bundle: BundleId, settings: VersionSettings) -> Version {
-        let mut options = portable_options(settings.options);
+        let mut options = settings.options;
         if self.service.options.checkpoints.interval_ms.is_none() {
             let (option, interval) = DEFAULT_CHECKPOINTS;
             options.entry(option.to_owned()).or_insert_with(|| interval.to_owned());

@@ -113,16 +113,6 @@ fn a_run_states_its_restart_strategy_over_the_clusters() {
 }
 
 #[test]
-fn the_disk_backend_is_stored_under_the_name_that_earlier_releases_know() {
-    for (stated, stored) in [("disk", "redb"), (" Disk", "redb"), ("redb", "redb"), ("rocksdb", "rocksdb")] {
-        let options = [(STATE_BACKEND, stated), (NAME, "disk")].map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let options = portable_options(options.into());
-        assert_eq!((options[STATE_BACKEND].as_str(), options[NAME].as_str()), (stored, "disk"));
-        assert_eq!([stated, stored].map(state_backend), [Ok(StateBackendKind::Disk), Ok(StateBackendKind::Disk)]);
-    }
-}
-
-#[test]
 fn a_watermark_is_a_date_a_time_or_milliseconds() {
     for text in ["1970-01-02", "1970-01-02 00:00:00", "1970-01-02T01:00:00.000+01:00", "86400000"] {
         assert_eq!(event_time(text), Ok(86_400_000), "{text}");
