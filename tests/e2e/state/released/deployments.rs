@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use millrace_client::api::{
     DeploymentChange, DeploymentList, DeploymentStatus, DeploymentVersion, DeploymentVersions, VersionOutcome,
 };
@@ -37,8 +37,9 @@ async fn change(cluster: &Upgraded, path: &str) -> Result<DeploymentChange> {
     cluster.post(&format!("/deployments/{path}"), "").await?.parsed()
 }
 
-fn form_with(code: &Path, file_name: &'static str, args: String) -> Result<Form> {
-    Ok(Form::new().part("code", Part::bytes(fs::read(code)?).file_name(file_name)).text("args", args))
+fn with_code(form: Form, code: &Path) -> Result<Form> {
+    let file_name = code.file_name().context("no file name")?.to_string_lossy().into_owned();
+    Ok(form.part("code", Part::bytes(fs::read(code)?).file_name(file_name)))
 }
 
 /// Waits until a stream has as many records as expected, and compares them.
@@ -52,12 +53,13 @@ async fn has_records(cluster: &Upgraded, stream: &str, expected: &[&str]) -> Res
     Ok(())
 }
 
-/// `live` runs its second version, and `held` is paused. Their runtime is too large for the repository, so they continue
-/// with `rebind`. A row has its version's label, the count of visits, and the length of a secret.
+/// `live` runs its second version, and `held` is paused. Their runtime is too large for the repository, so even
+/// unchanged source moves to the current runtime. A row has its version's label, the count of visits, and the length
+/// of a secret.
 pub(super) async fn continue_source_files(cluster: &Upgraded) -> Result<()> {
     let form = |name: &str, label: &str| {
-        let form = form_with(&program("deployed.py"), "deployed.py", format!("--output {name}"))?;
-        anyhow::Ok(form.text("env", format!("LABEL={label}")).text("env", "PASSWORD=${secret:password}"))
+        let form = Form::new().text("args", format!("--output {name}")).text("env", format!("LABEL={label}"));
+        with_code(form.text("env", "PASSWORD=${secret:password}"), &program("deployed.py"))
     };
     let labels = async |name: &str| {
         anyhow::Ok(history(cluster, name).await?.iter().map(|version| version.env["LABEL"].clone()).collect::<Vec<_>>())
@@ -67,7 +69,8 @@ pub(super) async fn continue_source_files(cluster: &Upgraded) -> Result<()> {
     assert_eq!(status(cluster, "", "held").await?, Some(DeploymentStatus::Paused));
     assert_eq!(labels("held").await?, ["a"]);
     assert_eq!(labels("live").await?, ["a", "b"]);
-    assert_eq!(deploy(cluster, "live", form("live", "b")?).await?.action, "keep");
+    assert_eq!(change(cluster, "held/pause").await?.action, "keep");
+    assert_eq!(change(cluster, "live/resume").await?.action, "keep");
 
     // Without its runtime, the running version could not be rolled back to if the new one failed.
     change(cluster, "live/pause").await?;
@@ -89,9 +92,8 @@ pub(super) async fn continue_another_tenants_function(cluster: &Upgraded) -> Res
     assert_eq!(status(cluster, "?tenant=acme", "pages").await?, Some(DeploymentStatus::Paused));
     assert_eq!(status(cluster, "", "pages").await?, None);
 
-    let args = "--from stream:visits --key page --to stream:counts".to_owned();
-    let form = form_with(&program("function.py"), "function.py", args)?.text("rebind", "true");
-    deploy(cluster, "pages?tenant=acme", form).await?;
+    let form = Form::new().text("args", "--from stream:visits --key page --to stream:counts").text("rebind", "true");
+    deploy(cluster, "pages?tenant=acme", with_code(form, &program("function.py"))?).await?;
     cluster.append("visits?tenant=acme", r#"{"page": "home"}"#).await?;
     has_records(cluster, "counts?tenant=acme", &[r#"{"page":"home","count":1}"#, r#"{"page":"home","count":2}"#]).await
 }
@@ -118,7 +120,7 @@ pub(super) async fn continue_bundles(cluster: &Upgraded) -> Result<()> {
     assert_eq!(counts_on("upgraded").await?, [1, 3]);
 
     let args = format!("--rate 10 --release 3 --output {}", output("upgraded"));
-    let unchanged = form_with(&Path::new(PLACE).join("tally.mrb"), "tally.mrb", args)?;
+    let unchanged = with_code(Form::new().text("args", args), &Path::new(PLACE).join("tally.mrb"))?;
     assert_eq!(deploy(cluster, "upgraded", unchanged).await?.action, "keep");
 
     assert_eq!(change(cluster, "upgraded/rollback").await?.version, Some(4));

@@ -48,7 +48,7 @@ async fn finish(cluster: &Upgraded, name: &str, bundle: &Path, run: Run<'_>) -> 
 /// Restores a count by key on the disk backend, and sliding and tumbling windows in memory.
 pub(super) async fn restore_rust_examples(cluster: &Upgraded) -> Result<()> {
     let numbers = NUMBERS.to_string();
-    let args = vec!["--rows", &numbers, "--rate", "100000"];
+    let args = vec!["--rows", &numbers];
     let run = Run { args, options: vec![("state.backend.type", "disk")], ..Run::default() };
     finish(cluster, "tally", &repository::bundle("tally")?, run).await?;
     all_are_tallied("tally", NUMBERS)?;
@@ -123,7 +123,7 @@ pub(super) async fn restore_windows(cluster: &Upgraded, language: &str) -> Resul
     let bundle = build(folder.path(), language, source, target)?;
 
     for name in savepoints {
-        finish(cluster, name, &bundle, Run { args: vec!["--rate", "100000"], ..Run::default() }).await?;
+        finish(cluster, name, &bundle, Run::default()).await?;
         assert_eq!(rows::sorted_rows(Path::new(&output(name)))?, rows_of_windows(), "{name}");
     }
     Ok(())

@@ -56,7 +56,7 @@ public final class WordCount {
         StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment();
         Source<String> numbers = Source.of("datagen", Format.text())
                 .option("rows", 4000)
-                .option("rows-per-second", Integer.parseInt(params.getRequired("rate")));
+                .option("rows-per-second", 250);
         WatermarkStrategy<Sum> watermarks = WatermarkStrategy.<Sum>forBoundedOutOfOrderness(Duration.ofMillis(5 * WINDOW_MS))
                 .withTimestampAssigner((one, none) -> one.last() * 1000L);
         KeyedStream<Sum, Key> keyed = env.fromSource(numbers, WatermarkStrategy.noWatermarks(), "numbers")

@@ -22,7 +22,7 @@ function onTimer(context) {
 
 export const functions = application((env, args) => {
   const keyed = env
-    .read(native("datagen", { rows: 4000, "rows-per-second": Number(args.get("rate")) }), { uid: "numbers" })
+    .read(native("datagen", { rows: 4000, "rows-per-second": 250 }), { uid: "numbers" })
     .map(Number)
     .timestamps((number) => number * 1000, { outOfOrder: 5 * WINDOW_MS })
     .keyBy((number) => ["class", number % 10]);

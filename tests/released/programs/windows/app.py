@@ -42,7 +42,7 @@ def on_timer(context: KeyedContext, clock: str) -> Iterator[str]:
 @application
 def sums(env: Environment, args: Args) -> None:
     keyed = (
-        env.read(native("datagen", rows=4000, rows_per_second=int(args.get("rate"))), uid="numbers")
+        env.read(native("datagen", rows=4000, rows_per_second=250), uid="numbers")
         .map(int)
         .timestamps(lambda number: number * 1000, out_of_order=timedelta(milliseconds=5 * WINDOW_MS))
         .key_by(lambda number: ("class", number % 10))

@@ -61,7 +61,7 @@ func onTimer(c *context, _ millrace.Clock) {
 }
 
 func sums(env *millrace.Environment, args *millrace.Args) error {
-	options := map[string]any{"rows": 4000, "rows-per-second": parse(args.Get("rate"))}
+	options := map[string]any{"rows": 4000, "rows-per-second": 250}
 	texts := millrace.Read(env, millrace.NativeSource[string]("datagen", millrace.Text, options)).UID("numbers")
 	timeOf := func(number int) time.Time { return time.Unix(int64(number), 0) }
 	numbers := millrace.Map(texts, parse).Timestamps(timeOf, 5*windowMs*time.Millisecond)
