@@ -1,7 +1,7 @@
 //! `/deployments`: named jobs with a history of versions. A Millrace extension.
 
 pub(crate) mod health;
-mod listing;
+pub(crate) mod listing;
 pub(crate) mod outcome;
 pub(crate) mod views;
 

@@ -14,10 +14,9 @@ pub struct ClusterSummary {
     pub tenants: usize,
     /// Number of jobs that have not ended.
     pub jobs: usize,
-    /// Up to 25 named jobs that are restarting, have failed, wait for slots or have warnings. A failed one is listed while
-    /// its job is in the tenant's history.
+    /// Up to 25 named jobs that are restarting, have failed, wait for slots or have warnings. Failed ones come last.
     pub unhealthy: Vec<TenantDeployment>,
-    /// Number of further named jobs that may be unhealthy. `GET /cluster/deployments?unhealthy=true` checks them all.
+    /// Number of further unhealthy named jobs. `GET /cluster/deployments?unhealthy=true` lists them all.
     pub unchecked: usize,
     /// The ten tenants that have used the most CPU time since the start of yesterday in UTC, the heaviest first.
     pub heaviest: Vec<TenantLoad>,

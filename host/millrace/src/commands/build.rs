@@ -83,7 +83,7 @@ pub(super) struct ForTest {
 pub(super) fn bundle(options: &Build, test: Option<&ForTest>) -> Result<PathBuf> {
     let project = std::path::absolute(&options.project)?;
     let mut manifest = manifest(&project)?;
-    // Each component carries the edition in its settings. A cluster of an earlier release would refuse the field.
+    // Each component carries the edition in its settings.
     let edition = manifest.application.edition.take();
     let mut components = BTreeMap::new();
     for (name, spec) in &manifest.components {
@@ -93,7 +93,7 @@ pub(super) fn bundle(options: &Build, test: Option<&ForTest>) -> Result<PathBuf>
         components.insert(name.clone(), component);
     }
     for (name, spec) in &mut manifest.components {
-        // Only the build needs these values, and a cluster of an earlier release would refuse them.
+        // Only the build needs these values.
         spec.runtime.take_if(|runtime| *runtime == Runtime::Sql);
         spec.thin = false;
 

@@ -30,7 +30,7 @@ export default function AllTenants({ summary }: { summary: ClusterSummary }): Re
   return (
     <>
       <dl className="stats" style={{ margin: 0 }}>
-        <Stat label="Unhealthy deployments" testid="stat-unhealthy" note={unchecked > 0 ? `and up to ${formatCount(unchecked)} more` : "of all tenants"}>
+        <Stat label="Unhealthy deployments" testid="stat-unhealthy" note={unchecked > 0 ? `and ${formatCount(unchecked)} more` : "of all tenants"}>
           <span style={unhealthy.length > 0 ? { color: "var(--m-bad)" } : undefined}>{formatCount(unhealthy.length)}</span>
         </Stat>
         <Stat label="Running jobs" testid="stat-all-jobs" note={<Link to={["tenants", "jobs"]}>of all tenants</Link>}>{formatCount(jobs)}</Stat>
@@ -44,7 +44,7 @@ export default function AllTenants({ summary }: { summary: ClusterSummary }): Re
               empty={<Notice title="None found">Deployments that restart, have failed, wait for slots or have warnings appear here.</Notice>} />
             {unchecked > 0 && (
               <p className="partline dim">
-                {plural(unchecked, "more deployment")} may be unhealthy. To list all, run <code>millrace deployments list --all-tenants --unhealthy</code>.
+                And {plural(unchecked, "more deployment")}. To list all, run <code>millrace deployments list --all-tenants --unhealthy</code>.
               </p>
             )}
           </Panel>

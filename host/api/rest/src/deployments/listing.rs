@@ -38,7 +38,7 @@ async fn described(
     client: Client,
     tenant: &TenantNamedJobs,
     owner: Option<&str>,
-    filter: &HealthQuery,
+    only_unhealthy: bool,
 ) -> Result<Vec<DeploymentInfo>, RestError> {
     let found = tenant.deployments(owner).await?;
     if found.is_empty() {
@@ -52,7 +52,7 @@ async fn described(
         deployments.push(views::deployment(client, tenant, &name, &declaration, &warnings, &stats));
     }
 
-    deployments.retain(|info| !filter.unhealthy || info.is_unhealthy());
+    deployments.retain(|info| !only_unhealthy || info.is_unhealthy());
     Ok(deployments)
 }
 
@@ -64,7 +64,9 @@ pub(super) async fn of_tenant(
     Query(query): Query<OwnerQuery>,
     Query(filter): Query<HealthQuery>,
 ) -> Result<Json<DeploymentList>, RestError> {
-    Ok(Json(DeploymentList { deployments: described(&state, client, &tenant, query.owner.as_deref(), &filter).await? }))
+    Ok(Json(DeploymentList {
+        deployments: described(&state, client, &tenant, query.owner.as_deref(), filter.unhealthy).await?,
+    }))
 }
 
 /// `GET /cluster/deployments`.
@@ -78,14 +80,23 @@ pub(super) async fn of_cluster(
     let tenants: Vec<TenantId> = later.take(TENANTS_PER_PAGE).collect();
     let next = tenants.last().filter(|_| tenants.len() == TENANTS_PER_PAGE).map(TenantId::to_string);
 
+    Ok(Json(ClusterDeployments { deployments: of_tenants(&state, client, tenants, filter.unhealthy).await?, next }))
+}
+
+pub(crate) async fn of_tenants(
+    state: &RestState,
+    client: Client,
+    tenants: Vec<TenantId>,
+    only_unhealthy: bool,
+) -> Result<Vec<TenantDeployment>, RestError> {
     let mut deployments = Vec::new();
     for tenant in tenants {
-        let found =
-            described(&state, client, &Scoped::read_only(&state.services.named_jobs, &tenant), None, &filter).await?;
-        deployments
-            .extend(found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment }));
+        let named_jobs = Scoped::read_only(&state.services.named_jobs, &tenant);
+        for deployment in described(state, client, &named_jobs, None, only_unhealthy).await? {
+            deployments.push(TenantDeployment { tenant: tenant.to_string(), deployment });
+        }
         // Checkpoints and heartbeats need this thread too.
-        tokio::task::yield_now().await;
+        tokio::task::consume_budget().await;
     }
-    Ok(Json(ClusterDeployments { deployments, next }))
+    Ok(deployments)
 }

@@ -64,7 +64,7 @@ pub(crate) fn deployment(
 }
 
 /// A job that fails on some record runs for a moment after each restart, but completes no checkpoint.
-pub(crate) fn has_just_failed(tenant: &TenantNamedJobs, job: JobId) -> bool {
+fn has_just_failed(tenant: &TenantNamedJobs, job: JobId) -> bool {
     let Ok(job) = tenant.dispatcher().job(job) else { return false };
     let Some(failure) = job.view.exceptions.entries.first() else { return false };
 

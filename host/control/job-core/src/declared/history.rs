@@ -125,12 +125,6 @@ impl History {
         self.entries.last().filter(|entry| entry.verdict == Verdict::Pending)
     }
 
-    /// Returns the number of the version that a job ran at some time. A job keeps its id when it is upgraded at a barrier.
-    pub fn version_at(&self, job: JobId, at: Timestamp) -> Option<u32> {
-        let entry = self.entries.iter().rfind(|entry| entry.jobs.contains(&job) && entry.started_at <= Some(at))?;
-        Some(entry.number)
-    }
-
     /// Returns the version with a number, or by default the one that ran before the current one.
     ///
     /// # Errors

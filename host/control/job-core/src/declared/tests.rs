@@ -198,8 +198,8 @@ fn a_declaration_of_release_0_5_is_rewritten_unchanged_and_becomes_version_1() {
 
     // Somebody upgrades the job by its id.
     declaration.history.adopt(JOB, &version(2, 2), Timestamp(30));
-    assert_eq!(declaration.history.version_at(JOB, Timestamp(5)), Some(1));
-    assert_eq!(declaration.history.version_at(JOB, Timestamp(35)), Some(2));
+    assert_eq!(numbers(&declaration), [1, 2]);
+    assert_eq!(declaration.history.entry(2).unwrap().started_at, Some(Timestamp(30)));
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub(super) fn era(epoch: LeaderEpoch) -> u64 {
 pub(super) struct Name {
     pub(super) epoch: LeaderEpoch,
     pub(super) kind: Kind,
-    /// Grows after a failed write, which may still arrive under the old name. Release 0.6 sees only copy 0.
+    /// Grows after a failed write, which may still arrive under the old name.
     pub(super) copy: u64,
 }
 

@@ -6,7 +6,6 @@ use millrace_inspect::StateType;
 use millrace_job_core::JobCode;
 use millrace_job_core::declared::{NO_TRIAL, Version};
 use millrace_job_core::replacing::Handover;
-use millrace_metadata_core::JobRecord;
 use millrace_types::{JobId, JobStatus};
 
 use crate::dispatcher::jobs::JobInfo;
@@ -92,9 +91,6 @@ impl TenantNamedJobs {
             }
             _ => {}
         }
-        if let Ok(successor) = self.dispatcher().job(released_successor_of(record)) {
-            return refuse(&format!("was already replaced by job {}: upgrade that one", successor.view.job));
-        }
         let mut sources = info.view.graph.sources().filter_map(|(.., node)| source(node.kind.native_connector()?).ok());
         if last_state(record).is_none() && sources.any(|source| source.lists_once()) {
             return refuse(
@@ -104,10 +100,4 @@ impl TenantNamedJobs {
         }
         Ok(())
     }
-}
-
-/// Returns the id that release 0.3 gave to a job that went on from another one's checkpoint.
-fn released_successor_of(record: &JobRecord) -> JobId {
-    let seed = record.submission.submitted_at.0;
-    JobId::from_bytes(xxhash_rust::xxh3::xxh3_128_with_seed(record.submission.id.as_bytes(), seed).to_be_bytes())
 }
