@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use millrace_client::Client;
-use millrace_rest_api::{DeploymentName, DeploymentStatus};
+use millrace_client::api::{DeploymentName, DeploymentStatus};
 use millrace_test_http::{Bucket, Trouble};
 use millrace_tests::native_bundle::Pipe;
 use millrace_tests::process::run_to_end;

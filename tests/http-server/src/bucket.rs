@@ -40,7 +40,7 @@ pub struct BucketRequest {
     pub head: String,
     /// The number of the connection on which it came.
     pub connection: usize,
-    body: Vec<u8>,
+    pub body: Vec<u8>,
 }
 
 impl BucketRequest {

@@ -36,7 +36,7 @@ async fn set(
     body: Payload,
 ) -> Result<Json<SecretStored>, RestError> {
     let body = body.at_most(SECRET_BYTES_MAX as u64, "use a shorter secret")?;
-    let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
+    let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant(), tenant.mandate()).await?;
     if matches!(&value[..], b"" | b"\n" | b"\r\n") {
         return Err(RestError::bad_request("The body is empty: send the secret's value, or DELETE the secret"));
     }

@@ -35,7 +35,7 @@ use millrace_sandbox::{
 };
 use millrace_state::TimerKey;
 use millrace_storage::state_writer;
-use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Timer, TimerClock};
+use millrace_types::{CheckpointId, EventTime, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::rngs::StdRng;
 use resting::Body;
