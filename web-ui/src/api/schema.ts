@@ -471,7 +471,10 @@ export type components = {
             classpath: string[];
             jvm: components["schemas"]["JvmInfo"];
         };
+        /** @enum {string} */
+        ErrorCode: "MR-BAD-REQUEST" | "MR-UNAUTHENTICATED" | "MR-FORBIDDEN" | "MR-NOT-FOUND" | "MR-NO-SUCH-ROUTE" | "MR-REQUEST-TIMEOUT" | "MR-CONFLICT" | "MR-GONE" | "MR-TOO-LARGE" | "MR-MEDIA-TYPE" | "MR-OUT-OF-RANGE" | "MR-CHANGE-FAILED" | "MR-KEY-REUSED" | "MR-RATE-LIMIT" | "MR-OUTCOME-UNKNOWN" | "MR-TRY-AGAIN" | "MR-UNAVAILABLE" | "MR-TRAP" | "MR-GUEST-ERROR" | "MR-DEADLINE" | "MR-MEMORY" | "MR-OUTPUT-LIMIT" | "MR-CONTRACT" | "MR-NON-DETERMINISTIC-GRAPH" | "MR-INVALID-APPLICATION" | "MR-COMPILE" | "MR-CONNECTOR" | "MR-TASKMANAGER-LOST" | "MR-NO-RESOURCES" | "MR-STATE-UNREADABLE" | "MR-CHECKPOINT" | "MR-INTERNAL" | "MR-STORAGE" | "MR-QUOTA" | "MR-FAILED-RECORDS" | "MR-BUNDLE-TOO-LARGE" | "MR-BUNDLE-NOT-A-BUNDLE" | "MR-BUNDLE-BROKEN-ZIP" | "MR-BUNDLE-PATH" | "MR-BUNDLE-ENTRY" | "MR-BUNDLE-ZIP-BOMB" | "MR-BUNDLE-MANIFEST" | "MR-BUNDLE-COMPONENTS" | "MR-BUNDLE-NOT-A-COMPONENT";
         Errors: {
+            code?: components["schemas"]["ErrorCode"] | null;
             errors: string[];
         };
         ExceptionEntry: {
@@ -1976,6 +1979,7 @@ export type DurationSpread = components['schemas']['DurationSpread'];
 export type Empty = components['schemas']['Empty'];
 export type EntryPoint = components['schemas']['EntryPoint'];
 export type EnvironmentInfo = components['schemas']['EnvironmentInfo'];
+export type ErrorCode = components['schemas']['ErrorCode'];
 export type Errors = components['schemas']['Errors'];
 export type ExceptionEntry = components['schemas']['ExceptionEntry'];
 export type ExceptionHistory = components['schemas']['ExceptionHistory'];
