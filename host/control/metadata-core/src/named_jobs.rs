@@ -8,9 +8,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{NAME_BYTES_MAX, NAMED_JOBS_MAX};
-use crate::rejection::{Rejection, check_count, check_size};
-
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NamedJobRecords {
     /// The number of changes since the records came into force. `None` until the files of releases up to 0.7 have been
@@ -33,25 +30,5 @@ impl NamedJobRecords {
     /// Returns the revision of a name; 0 if it has no record.
     pub fn revision(&self, name: &str) -> u64 {
         self.by_name.get(name).map_or(0, |record| record.revision)
-    }
-
-    pub(crate) fn set(
-        &mut self,
-        name: String,
-        replaces: u64,
-        record: Option<Arc<NamedJobRecord>>,
-    ) -> Result<(), Rejection> {
-        check_size("the name of a job", name.len() as u64, NAME_BYTES_MAX as u64)?;
-        if self.revision(&name) != replaces {
-            return Err(Rejection::NamedJobChanged(name));
-        }
-
-        self.by_name.remove(&name);
-        if let Some(record) = record {
-            check_count("named jobs", self.by_name.len(), NAMED_JOBS_MAX, "remove unused ones")?;
-            self.by_name.insert(name, record);
-        }
-        self.changes = self.changes.map(|changes| changes.saturating_add(1));
-        Ok(())
     }
 }

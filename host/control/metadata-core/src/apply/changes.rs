@@ -9,9 +9,10 @@ use crate::alert::{Alert, AlertKind, Delivery};
 use crate::command::{Applied, TenantChange};
 use crate::failures::add_failures;
 use crate::limits::{
-    ALERT_TEXT_BYTES_MAX, ALERTS_KEPT, ALERTS_MAX, CATALOG_BYTES_MAX, GRANTS_MAX, NAME_BYTES_MAX,
+    ALERT_TEXT_BYTES_MAX, ALERTS_KEPT, ALERTS_MAX, CATALOG_BYTES_MAX, GRANTS_MAX, NAME_BYTES_MAX, NAMED_JOBS_MAX,
     SEALED_SECRET_BYTES_MAX, SECRETS_MAX, STREAMS_MAX, URL_BYTES_MAX,
 };
+use crate::named_jobs::{NamedJobRecord, NamedJobRecords};
 use crate::rejection::{Rejection, check_at_most, check_count, check_size};
 use crate::state::MetadataState;
 use crate::stream::{StreamPosition, StreamRecord};
@@ -172,6 +173,23 @@ impl TenantRecord {
                 self.failures_reported_until = self.failures_reported_until.max(dropped.raised_at);
             }
         }
+    }
+}
+
+impl NamedJobRecords {
+    fn set(&mut self, name: String, replaces: u64, record: Option<Arc<NamedJobRecord>>) -> Result<(), Rejection> {
+        check_size("the name of a job", name.len() as u64, NAME_BYTES_MAX as u64)?;
+        if self.revision(&name) != replaces {
+            return Err(Rejection::NamedJobChanged(name));
+        }
+
+        self.by_name.remove(&name);
+        if let Some(record) = record {
+            check_count("named jobs", self.by_name.len(), NAMED_JOBS_MAX, "remove unused ones")?;
+            self.by_name.insert(name, record);
+        }
+        self.changes = self.changes.map(|changes| changes.saturating_add(1));
+        Ok(())
     }
 }
 
