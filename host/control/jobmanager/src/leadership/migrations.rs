@@ -8,9 +8,9 @@ use millrace_types::{JobId, TenantId};
 use tokio::time::{sleep, timeout};
 
 use crate::error::DispatcherError;
-use crate::mandates::Mandate;
 use crate::mirrors::adopting::unnamed_mirror_jobs;
 use crate::mirrors::service::TenantMirrors;
+use crate::named_jobs::service::TenantNamedJobs;
 use crate::records::Records;
 use crate::scoped::Scoped;
 use crate::services::Services;
@@ -49,23 +49,24 @@ pub(super) fn postpone_expiry(records: &Records) -> Vec<TenantId> {
 /// Adopts the mirrors that were started as plain jobs, and lets their tenants' jobs expire again.
 pub(super) async fn adopt_mirrors(services: &Services, tenants: Vec<TenantId>) {
     let adoptions = tenants.into_iter().map(|tenant| {
-        let mirrors = TenantMirrors::new(Scoped::new(&services.named_jobs, &tenant, &Mandate::CLUSTER));
+        let jobs = Scoped::read_only(&services.named_jobs, &tenant);
         let records = services.jobs.records.clone();
         tokio::spawn(async move {
             // Old metadata could replace a mirror's settings with earlier ones.
             records.ledger.compared_at_last().await;
-            let running = adopt(&mirrors, &records, &tenant).await;
-            tokio::spawn(store_ends(mirrors, records, tenant, running));
+            let running = adopt(&jobs, &records, &tenant).await;
+            tokio::spawn(store_ends(jobs, records, tenant, running));
         })
     });
     let _is_late = timeout(ADOPTION_TIMEOUT, futures::future::join_all(adoptions)).await;
 }
 
 /// Tries until it succeeds or the tenure ends. Returns the adopted jobs that still run, which remain spared.
-async fn adopt(mirrors: &TenantMirrors, records: &Records, tenant: &TenantId) -> BTreeSet<JobId> {
+async fn adopt(jobs: &TenantNamedJobs, records: &Records, tenant: &TenantId) -> BTreeSet<JobId> {
     loop {
         let running = running_jobs(records, tenant);
-        let Err(error) = Box::pin(mirrors.adopt_mirrors()).await else {
+        let adopting = jobs.detached(|jobs| async move { TenantMirrors::new(jobs).adopt_mirrors().await });
+        let Err(error) = adopting.await else {
             records.spare_jobs(tenant, running.clone());
             return running;
         };
@@ -75,11 +76,11 @@ async fn adopt(mirrors: &TenantMirrors, records: &Records, tenant: &TenantId) ->
 }
 
 /// An adopted job does not name its declaration, so nothing else would store the position at which it ends.
-async fn store_ends(mirrors: TenantMirrors, records: Records, tenant: TenantId, mut running: BTreeSet<JobId>) {
+async fn store_ends(jobs: TenantNamedJobs, records: Records, tenant: TenantId, mut running: BTreeSet<JobId>) {
     while !running.is_empty() {
         sleep(ADOPTION_INTERVAL).await;
         if running != running_jobs(&records, &tenant) {
-            running = adopt(&mirrors, &records, &tenant).await;
+            running = adopt(&jobs, &records, &tenant).await;
         }
     }
 }

@@ -14,17 +14,24 @@ use super::revisions::RevisionFiles;
 use super::store::{READS_AT_ONCE, record_of};
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
+use crate::mandates::Mandate;
 use crate::options::JobManagerOptions;
 
 pub(crate) struct Import<'a> {
     metadata: &'a MetadataHandle,
+    mandate: &'a Mandate,
     tenant: &'a TenantId,
     files: RevisionFiles<'a>,
 }
 
 impl<'a> Import<'a> {
-    pub(crate) fn new(options: &'a JobManagerOptions, metadata: &'a MetadataHandle, tenant: &'a TenantId) -> Self {
-        Self { metadata, tenant, files: RevisionFiles::of(options, tenant) }
+    pub(crate) fn new(
+        options: &'a JobManagerOptions,
+        metadata: &'a MetadataHandle,
+        mandate: &'a Mandate,
+        tenant: &'a TenantId,
+    ) -> Self {
+        Self { metadata, mandate, tenant, files: RevisionFiles::of(options, tenant) }
     }
 
     /// Imports the newest file of each name. The caller keeps writers away meanwhile.
@@ -81,6 +88,7 @@ impl<'a> Import<'a> {
     }
 
     async fn propose(&self, change: TenantChange) -> Result<(), DispatcherError> {
+        self.mandate.check()?;
         let command = Command::ChangeTenant { tenant: self.tenant.clone(), change: Box::new(change), at: None };
         self.metadata.propose(command).await?;
         Ok(())

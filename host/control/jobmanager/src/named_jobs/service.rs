@@ -76,8 +76,8 @@ impl NamedJobs {
 }
 
 impl TenantNamedJobs {
-    /// Returns work that outlives its request and that request's token, but not its tenant.
-    pub(super) fn detached<F: Future, W: FnOnce(Self) -> F>(
+    /// Returns work with a mandate of its own. It outlives a request and that request's token, but not its tenant.
+    pub(crate) fn detached<F: Future, W: FnOnce(Self) -> F>(
         &self,
         work: W,
     ) -> impl Future<Output = F::Output> + use<F, W> {

@@ -74,8 +74,10 @@ impl TenantNamedJobs {
         let _no_writes = service.changes.revisions.of(&self.tenant).write_owned().await;
         // An earlier try may have succeeded after all.
         service.records.barrier().await?;
-        if self.declaration_store().in_log().is_none() {
-            Import::new(&service.options, service.records.metadata(), &self.tenant).newest_files().await?;
+        if service.records.state().knows_tenant(&self.tenant) && self.declaration_store().in_log().is_none() {
+            Import::new(&service.options, service.records.metadata(), &self.mandate, &self.tenant)
+                .newest_files()
+                .await?;
         }
         service.records.touch_storage(&self.tenant);
         Ok(())

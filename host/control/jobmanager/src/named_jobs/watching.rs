@@ -115,13 +115,13 @@ impl NamedJobs {
 
         let mut tenants = tenants_to_import(&self.records.state());
         while !tenants.is_empty() {
+            // A purge has to wait for this, or a later tenant of the same name would get the declarations.
             let import = |tenant: TenantId| {
-                let named_jobs = Scoped::new(&self, &tenant, &Mandate::CLUSTER);
-                async move {
-                    if let Err(error) = named_jobs.import_declarations().await {
+                Scoped::read_only(&self, &tenant).detached(|jobs| async move {
+                    if let Err(error) = jobs.import_declarations().await {
                         tracing::error!(%tenant, %error, "declarations could not be moved into the metadata yet");
                     }
-                }
+                })
             };
             stream::iter(tenants).for_each_concurrent(IMPORTS_AT_ONCE, import).await;
 

@@ -13,6 +13,7 @@ use super::names::Kind;
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::run_settings::{RECOVERY_PATH, keep_checkpoints};
+use crate::mandates::Mandate;
 use crate::named_jobs::importing::Import;
 use crate::options::JobManagerOptions;
 
@@ -85,7 +86,9 @@ pub(super) async fn run(
     for (tenant, named_jobs) in ledger.newer_named_jobs(&metadata.state()) {
         // The cluster had reached this version, even if the backup is older.
         propose(metadata, Command::RaiseVersion { version: ProtocolVersion::NAMED_JOBS }).await?;
-        Import::new(options, metadata, tenant).of_revisions(&named_jobs.revisions, named_jobs.changes).await?;
+        Import::new(options, metadata, &Mandate::CLUSTER, tenant)
+            .of_revisions(&named_jobs.revisions, named_jobs.changes)
+            .await?;
     }
     take_jobs(metadata, blobs, ledger).await?;
     remove_deleted_bundles(metadata, blobs).await?;
