@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use millrace_client::Client;
 use millrace_client::api::{DeploymentName, DeploymentStatus};
-use millrace_test_http::{Bucket, Trouble};
+use millrace_test_http::{Bucket, BucketRequest, Trouble};
 use millrace_tests::native_bundle::Pipe;
 use millrace_tests::process::run_to_end;
 use millrace_tests::processes::Processes;
@@ -24,6 +24,11 @@ fn deploy(address: &str, folder: &Path, name: &str, version: u32) -> Result<()> 
     let rate = format!("rows-per-second = {version}");
     let bundle = Pipe::new(("datagen", &rate), ("discard", "")).write(folder)?;
     millrace(address, &["deploy", name, bundle.to_str().context("a path")?])
+}
+
+/// Returns whether a request deletes an object with this text in its key, alone or among others.
+fn deletes(request: &BucketRequest, text: &str) -> bool {
+    request.is("DELETE", text) || request.is("POST", "delete") && String::from_utf8_lossy(&request.body).contains(text)
 }
 
 async fn listed(client: &Client) -> Result<Vec<(String, DeploymentStatus, Option<u32>)>> {
@@ -81,10 +86,7 @@ async fn a_stalled_deletion_does_not_hit_code_that_was_uploaded_again() -> Resul
         .await?;
 
     let mut stall = Some(Trouble::Stall);
-    bucket.disturb(move |request| {
-        let is_in_bulk = request.is("POST", "delete") && String::from_utf8_lossy(&request.body).contains("/bundles/");
-        stall.take_if(|_| is_in_bulk || request.is("DELETE", "/bundles/"))
-    });
+    bucket.disturb(move |request| stall.take_if(|_| deletes(request, "/bundles/")));
     cluster.client.delete_bundle(&upload).await?;
     deploy(&cluster.address(), folder.path(), "numbers", 1)?;
     millrace(&cluster.address(), &["deployments", "pause", "numbers"])?;
@@ -112,6 +114,40 @@ async fn a_new_leader_lists_deployments_without_reading_their_files() -> Result<
     bucket.disturb(|_| None);
     assert_eq!(versions(&cluster.client, "first").await?, [2, 1]);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_waits_until_a_restore_would_find_it() -> Result<()> {
+    let bucket = Bucket::start().await;
+    let folder = tempfile::tempdir()?;
+    let cluster = standalone_on(&bucket, folder.path())?;
+    deploy(&cluster.address(), folder.path(), "numbers", 1)?;
+
+    bucket.disturb(|request| request.is("PUT", "_ledger").then(|| Trouble::error(403, "AccessDenied")));
+    let address = cluster.address();
+    let url = format!("http://{}/deployments/numbers?max-wait=1s", address.trim_start_matches("http://"));
+    assert_eq!(reqwest::Client::new().delete(url).send().await?.status(), reqwest::StatusCode::ACCEPTED);
+    wait_until_listed(&cluster.client, &[("numbers", DeploymentStatus::Changing, 1)]).await?;
+
+    bucket.disturb(|_| None);
+    wait_until_listed(&cluster.client, &[]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stalled_deletion_of_revisions_holds_up_no_other_deployment() -> Result<()> {
+    let bucket = Bucket::start().await;
+    let folder = tempfile::tempdir()?;
+    let cluster = standalone_on(&bucket, folder.path())?;
+    deploy(&cluster.address(), folder.path(), "removed", 1)?;
+
+    let deletes_revision = |request: &BucketRequest| deletes(request, "/removed/");
+    bucket.disturb(move |request| deletes_revision(request).then_some(Trouble::Stall));
+    let address = cluster.address();
+    let url = format!("http://{}/deployments/removed?max-wait=1s", address.trim_start_matches("http://"));
+    reqwest::Client::new().delete(url).send().await?.error_for_status()?;
+    wait::until("the deletion", async || Ok(bucket.requests().iter().any(deletes_revision).then_some(()))).await?;
+
+    deploy(&address, folder.path(), "other", 1)
 }
 
 #[tokio::test]

@@ -14,7 +14,7 @@ pub(crate) struct Changes {
     ends: broadcast::Sender<Arc<Declaration>>,
     /// The locks of the tenants that are accepting a change (shared) or cleaning up (exclusive).
     artifacts: TenantLocks,
-    /// The locks of the tenants whose declarations are being stored (shared), or imported or tidied (exclusive).
+    /// The locks of the tenants whose declarations are being stored (shared), or imported (exclusive).
     pub(super) revisions: TenantLocks,
     /// The changes that wait for slots, each with a description of those and the signal that aborts it.
     slot_waits: Mutex<BTreeMap<JobId, (String, Arc<Notify>)>>,

@@ -165,7 +165,10 @@ impl TenantNamedJobs {
         if declaration.running().is_some() || declaration.change.is_some() {
             return Err(DispatcherError::Conflict(format!("the declared job {name} has not ended: stop it first")));
         }
-        if declaration.is_empty() { Ok(()) } else { self.remove_declaration(&name, revision).await }
+        if !declaration.is_empty() {
+            self.remove_declaration(&name, revision).await?;
+        }
+        Ok(self.service.records.ledger.confirm().await?)
     }
 
     async fn accept(&self, name: &DeclaredName, request: &ChangeRequest) -> Result<AcceptedChange, DispatcherError> {

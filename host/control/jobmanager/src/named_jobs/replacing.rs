@@ -6,7 +6,7 @@ mod checks;
 use std::time::Duration;
 
 use millrace_job_core::StopMode;
-use millrace_job_core::declared::Declaration;
+use millrace_job_core::declared::{Declaration, Stage};
 use millrace_job_core::replacing::{Refusal, Replacer, Step};
 use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Failure, FailureKind, JobId, JobStatus};
@@ -124,6 +124,11 @@ impl TenantNamedJobs {
         revision: u64,
         mut declaration: Declaration,
     ) -> Result<(), DispatcherError> {
+        // Whatever a client is told of this change, a restored backup will at least know of it, and complete it.
+        if declaration.change.as_ref().is_some_and(|change| change.stage == Stage::Accepted) {
+            self.service.records.ledger.confirm().await?;
+        }
+
         let last_step = self.complete_stage(name, &mut declaration).await?;
         let (None, Some((change, error))) = (&declaration.change, declaration.concluded.clone()) else {
             return self.store_declaration(name, revision, &declaration).await;

@@ -28,7 +28,11 @@ pub(super) fn to_json(declaration: &Declaration) -> Result<Vec<u8>, DispatcherEr
 }
 
 pub(super) fn from_json(name: &DeclaredName, revision: u64, json: &[u8]) -> Result<Declaration, DispatcherError> {
-    let unreadable = |error| format!("revision {revision} of the declaration {name} cannot be read: {error}");
+    let unreadable = |error| {
+        format!(
+            "revision {revision} of the declaration {name} is damaged ({error}): an admin has to restore or delete its file"
+        )
+    };
     serde_json::from_slice(json).map_err(|error| DispatcherError::Internal(unreadable(error)))
 }
 

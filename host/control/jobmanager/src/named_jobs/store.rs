@@ -15,6 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use millrace_job_core::declared::Declaration;
 use millrace_metadata_core::{MetadataState, NamedJobRecord, NamedJobRecords, TenantChange};
 use millrace_types::TenantId;
+use tokio::sync::RwLock;
 
 use super::revisions::{RevisionFiles, from_json, to_json};
 use crate::error::DispatcherError;
@@ -138,8 +139,8 @@ impl<'a> DeclarationStore<'a> {
         if self.in_log().is_some() { Ok(None) } else { Ok(found) }
     }
 
-    /// Replaces the revision that was read. An empty declaration removes the name. The caller keeps imports and
-    /// [`Self::delete_unused_files`] from running meanwhile.
+    /// Replaces the revision that was read. An empty declaration removes the name. The caller shares the tenant's lock
+    /// of revisions meanwhile.
     ///
     /// # Errors
     /// [`DispatcherError::Unavailable`] if another writer came first, or the storage fails.
@@ -167,26 +168,30 @@ impl<'a> DeclarationStore<'a> {
         let change = TenantChange::SetNamedJob { name: name.to_string(), replaces: read, record };
         self.records.change_tenant(mandate, self.tenant, change).await?;
 
-        // An outcome that a client is told has to survive a restore. The stages before it reach the ledger ahead of
-        // the jobs that they start.
+        // An outcome should survive a restore. The stages before it reach the ledger ahead of the jobs that they start.
         if next.change.is_none() {
             self.records.ledger.flush().await;
         }
         Ok(())
     }
 
-    /// Deletes the files of one name, or of all, that the log does not name. The caller keeps writers away meanwhile.
-    pub(super) async fn delete_unused_files(&self, only: Option<&DeclaredName>) -> Result<(), DispatcherError> {
+    /// Deletes the files of one name, or of all, that the log does not name. Does nothing while a writer shares the
+    /// lock, since one of them may be its file.
+    pub(super) async fn delete_unused_files(
+        &self,
+        only: Option<&DeclaredName>,
+        revisions: &RwLock<()>,
+    ) -> Result<(), DispatcherError> {
         let Some(records) = self.in_log() else { return Ok(()) };
         let mut unused = self.files.list(only).await?;
         unused.retain(|(name, revision)| records.revision(&name.to_string()) != *revision);
-        if unused.is_empty() {
+        if unused.is_empty() || revisions.try_write().is_err() {
             return Ok(());
         }
 
         // A write whose outcome is unknown may still name one of them, and so may the ledger.
-        let settled = self.records.barrier().await?;
-        self.records.ledger.check_up_to_date()?;
+        let settled = self.records.metadata().barrier().await?;
+        self.records.ledger.confirm().await?;
         let Some(records) = records_in_force(&settled, self.tenant) else { return Ok(()) };
         unused.retain(|(name, revision)| records.revision(&name.to_string()) != *revision);
         self.files.delete(&unused).await

@@ -64,8 +64,7 @@ impl TenantNamedJobs {
 
     /// Deletes the files of replaced and removed declarations. Does nothing during a write, which causes another call.
     pub(crate) async fn delete_unused_revisions(&self, only: Option<&DeclaredName>) -> Result<(), DispatcherError> {
-        let Ok(_no_writes) = self.service.changes.revisions.of(&self.tenant).try_write_owned() else { return Ok(()) };
-        self.declaration_store().delete_unused_files(only).await
+        self.declaration_store().delete_unused_files(only, &self.service.changes.revisions.of(&self.tenant)).await
     }
 
     /// Moves the declarations that releases up to 0.7 have stored into the metadata log.

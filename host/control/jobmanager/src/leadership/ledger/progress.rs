@@ -62,13 +62,14 @@ impl LedgerProgress {
         let _ = self.status.subscribe().wait_for(|now| now.is_compared).await;
     }
 
-    /// Fails if the ledger may lack a decision from before the last [`Self::flush`].
-    pub(crate) fn check_up_to_date(&self) -> Result<(), Failure> {
+    /// Like [`Self::flush`], but fails if the ledger may still lack a decision.
+    pub(crate) async fn confirm(&self) -> Result<(), Failure> {
+        self.flush().await;
         let status = self.status.borrow();
         if status.is_compared && status.fault.is_none() {
             return Ok(());
         }
-        Err(Failure::new(FailureKind::Storage, "the recovery records in shared storage are out of date"))
+        Err(Failure::new(FailureKind::Storage, "the cluster cannot write its recovery records: try again later"))
     }
 
     /// Fails if the storage is another cluster's.
