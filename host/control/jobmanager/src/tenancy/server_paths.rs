@@ -59,9 +59,7 @@ impl ServerPaths {
         let mut lines = text.split('\n').peekable();
         let mut shown = Vec::new();
         while let Some(line) = lines.next() {
-            let has_url =
-                line.contains("Generic S3 error") || line.contains("Error performing ") && line.contains("://");
-            match S3_ERRORS.iter().filter_map(|start| line.find(start)).min().filter(|_| has_url) {
+            match S3_ERRORS.iter().filter_map(|start| line.find(start)).min().filter(|_| self.names_own_bucket(line)) {
                 Some(at) => {
                     shown.push(self.renamed(&line[..at]) + "a request to S3 has failed, and an admin can see why");
                     // The response is XML, and may have several lines.
@@ -71,6 +69,12 @@ impl ServerPaths {
             }
         }
         shown.join("\n")
+    }
+
+    /// Tells an error of the cluster's storage from one of the tenant's own bucket or API.
+    fn names_own_bucket(&self, line: &str) -> bool {
+        let mut buckets = self.0.iter().filter_map(|(path, _)| path.strip_prefix("s3://")?.split('/').next());
+        buckets.any(|bucket| line.split(&format!("/{bucket}")).skip(1).any(|after| !after.starts_with(is_in_name)))
     }
 
     fn renamed(&self, line: &str) -> String {
@@ -149,9 +153,12 @@ mod tests {
         let texts = [
             "/mnt/hat/a, /home/mnt/ha and /tmp/a",
             "http://example.com/srv/jm /in/taskmanager-logs",
-            "Error performing the lookup",
+            "Error performing GET https://api.example.com/v1/pay: 402 card declined",
+            "cannot read s3://vault-2/a: Generic S3 error: Error performing GET http://s3.example/vault-2/a",
         ];
-        check("/mnt/ha", &texts.map(|text| (text, text)));
+        for storage in ["/mnt/ha", "s3://vault/eu"] {
+            check(storage, &texts.map(|text| (text, text)));
+        }
     }
 
     #[test]
