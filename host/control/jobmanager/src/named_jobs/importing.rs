@@ -34,28 +34,32 @@ impl<'a> Import<'a> {
         Self { metadata, mandate, tenant, files: RevisionFiles::of(options, tenant) }
     }
 
+    /// Returns the revision of each name's newest file.
+    pub(crate) async fn newest_revisions(&self) -> Result<BTreeMap<String, u64>, DispatcherError> {
+        let newest = self.files.newest(None).await?;
+        Ok(newest.into_iter().map(|(name, revision)| (name.to_string(), revision)).collect())
+    }
+
     /// Imports the newest file of each name. The caller keeps writers away meanwhile.
     ///
     /// # Errors
     /// If a file cannot be read. The files then still decide, so nothing is lost.
-    pub(super) async fn newest_files(&self) -> Result<(), DispatcherError> {
-        let newest = self.files.newest(None).await?;
-        let revisions = newest.into_iter().map(|(name, revision)| (name.to_string(), revision)).collect();
-        self.set_all(revisions, Err).await?;
+    pub(super) async fn after_upgrade(&self) -> Result<(), DispatcherError> {
+        self.set_all(self.newest_revisions().await?, Err).await?;
         self.propose(TenantChange::CompleteImport { changes: 0 }).await
     }
 
-    /// Imports the revisions that the ledger names. A name whose file is unusable keeps the record that it has.
-    pub(crate) async fn of_revisions(
+    /// Imports the given revisions. A name whose file is unusable keeps the record that it has.
+    pub(crate) async fn after_restore(
         &self,
-        revisions: &BTreeMap<String, u64>,
+        revisions: BTreeMap<String, u64>,
         changes: u64,
     ) -> Result<(), DispatcherError> {
         let skip = |error: DispatcherError| {
             tracing::error!(tenant = %self.tenant, %error, "a named job is as it was in the backup");
             Ok(())
         };
-        self.set_all(revisions.clone(), skip).await?;
+        self.set_all(revisions, skip).await?;
         self.propose(TenantChange::CompleteImport { changes }).await
     }
 

@@ -12,7 +12,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use millrace_job_core::declared::Declaration;
+use millrace_job_core::declared::{Declaration, Stage};
 use millrace_metadata_core::{MetadataState, NamedJobRecord, NamedJobRecords, TenantChange};
 use millrace_types::TenantId;
 use tokio::sync::RwLock;
@@ -168,8 +168,8 @@ impl<'a> DeclarationStore<'a> {
         let change = TenantChange::SetNamedJob { name: name.to_string(), replaces: read, record };
         self.records.change_tenant(mandate, self.tenant, change).await?;
 
-        // An outcome should survive a restore. The stages before it reach the ledger ahead of the jobs that they start.
-        if next.change.is_none() {
+        // What a client is told should survive a restore. The other stages reach the ledger ahead of their jobs.
+        if next.change.as_ref().is_none_or(|change| change.stage == Stage::Accepted) {
             self.records.ledger.flush().await;
         }
         Ok(())

@@ -75,7 +75,7 @@ impl TenantNamedJobs {
         service.records.barrier().await?;
         if service.records.state().knows_tenant(&self.tenant) && self.declaration_store().in_log().is_none() {
             Import::new(&service.options, service.records.metadata(), &self.mandate, &self.tenant)
-                .newest_files()
+                .after_upgrade()
                 .await?;
         }
         service.records.touch_storage(&self.tenant);

@@ -86,9 +86,11 @@ pub(super) async fn run(
     for (tenant, named_jobs) in ledger.newer_named_jobs(&metadata.state()) {
         // The cluster had reached this version, even if the backup is older.
         propose(metadata, Command::RaiseVersion { version: ProtocolVersion::NAMED_JOBS }).await?;
-        Import::new(options, metadata, &Mandate::CLUSTER, tenant)
-            .of_revisions(&named_jobs.revisions, named_jobs.changes)
-            .await?;
+        let import = Import::new(options, metadata, &Mandate::CLUSTER, tenant);
+        match named_jobs {
+            Some(stored) => import.after_restore(stored.revisions.clone(), stored.changes).await?,
+            None => import.after_restore(import.newest_revisions().await?, 0).await?,
+        }
     }
     take_jobs(metadata, blobs, ledger).await?;
     remove_deleted_bundles(metadata, blobs).await?;

@@ -1,5 +1,6 @@
 //! What the ledger's files contain, and how they are read.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use millrace_types::{JobId, LeaderEpoch, StreamName, TenantId, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::names::{Kind, Listing, Name};
+use super::names::{Kind, Listing, Name, era};
 
 /// Number of files that are written or deleted concurrently.
 pub(super) const FILES_AT_ONCE: usize = 32;
@@ -129,13 +130,19 @@ impl Contents {
         self.tenants.values().filter_map(|(_, entry)| Some(entry.as_ref()?.revision)).max().unwrap_or_default()
     }
 
-    /// Returns the named jobs of the state's tenants, where the ledger has newer ones.
-    pub(super) fn newer_named_jobs(&self, state: &MetadataState) -> Vec<(&TenantId, &NamedJobsEntry)> {
+    /// Returns the named jobs of the state's tenants, where the ledger has newer ones. `None`: their files decide.
+    pub(super) fn newer_named_jobs(&self, state: &MetadataState) -> Vec<(&TenantId, Option<&NamedJobsEntry>)> {
         let mut newer = Vec::new();
-        for (tenant, (_, entry)) in &self.tenants {
-            let Some(stored) = entry.as_ref().and_then(|entry| entry.named_jobs.as_ref()) else { continue };
+        for (tenant, (name, entry)) in &self.tenants {
+            let Some(stored) = entry.as_ref().map(|entry| entry.named_jobs.as_ref()) else { continue };
             let own = state.tenant(tenant).and_then(|record| record.named_jobs.changes);
-            if Some(stored.changes) > own && state.knows_tenant(tenant) && !self.has_namesake(state, tenant) {
+            // A restore with release 0.7 starts the count again, so counts compare only within an era.
+            let is_newer = match era(name.epoch).cmp(&era(state.epoch())) {
+                Ordering::Less => false,
+                Ordering::Equal => stored.map(|stored| stored.changes) > own,
+                Ordering::Greater => stored.is_some() || own.is_some(),
+            };
+            if is_newer && state.knows_tenant(tenant) && !self.has_namesake(state, tenant) {
                 newer.push((tenant, stored));
             }
         }
@@ -170,4 +177,51 @@ pub(super) async fn read<T: DeserializeOwned>(blobs: &BlobStore, name: &Name) ->
     Ok(read
         .inspect_err(|error| tracing::warn!(%name, error, "a recovery record in shared storage cannot be read"))
         .ok())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use millrace_metadata_core::{CatchUp, Command, TenantChange};
+
+    use super::*;
+
+    const ERA: u64 = 1_000_000_000;
+
+    /// Takes the epoch and the count of changes of the state, and then those of the ledger.
+    fn is_ledger_newer((own_epoch, own): (u64, Option<u64>), (epoch, stored): (u64, Option<u64>)) -> bool {
+        let tenant = TenantId::default_tenant();
+        let mut state = MetadataState::default();
+        let _ = state.apply(Command::CatchUp(CatchUp::Epoch(LeaderEpoch(own_epoch)))).unwrap();
+        if let Some(changes) = own {
+            let change = Box::new(TenantChange::CompleteImport { changes });
+            let _ = state.apply(Command::ChangeTenant { tenant: tenant.clone(), change, at: None }).unwrap();
+        }
+
+        let name = Name { epoch: LeaderEpoch(epoch), kind: Kind::Streams(tenant.clone()), copy: 0 };
+        let entry = TenantEntry {
+            added_at: Timestamp::default(),
+            is_suspended: false,
+            streams: BTreeMap::new(),
+            bundles: Vec::new(),
+            revision: 0,
+            catalog: CatalogRecord::default(),
+            named_jobs: stored.map(|changes| NamedJobsEntry { changes, revisions: BTreeMap::new() }),
+        };
+        let ledger = Contents { tenants: [(tenant, (name, Some(entry)))].into(), ..Contents::default() };
+        !ledger.newer_named_jobs(&state).is_empty()
+    }
+
+    #[test]
+    fn named_jobs_are_newer_by_their_era_and_then_by_their_count() {
+        assert!(is_ledger_newer((5, Some(3)), (4, Some(4))));
+        assert!(is_ledger_newer((5, None), (4, Some(0))));
+        assert!(!is_ledger_newer((5, Some(3)), (4, Some(3))));
+
+        // Release 0.7 has restored a backup, and the cluster is upgraded again.
+        assert!(!is_ledger_newer((ERA + 2, None), (4, Some(9))));
+        // A backup from before that is restored.
+        assert!(is_ledger_newer((5, Some(9)), (ERA + 2, Some(1))));
+        assert!(is_ledger_newer((5, Some(9)), (ERA + 2, None)));
+    }
 }
