@@ -214,7 +214,7 @@ async fn a_deployment_whose_history_is_lost_can_still_be_changed() -> Result<()>
         deploy(&cluster.address(), folder.path(), "numbers", version)?;
     }
 
-    std::fs::remove_dir_all(folder.path().join("job-manager/blobs/default/declarations"))?;
+    std::fs::remove_dir_all(folder.path().join("job-manager/_tenants/default/declarations"))?;
     deploy(&cluster.address(), folder.path(), "numbers", 3)?;
     assert_eq!(versions(&cluster.client, "numbers").await?, [3, 2]);
     Ok(())

@@ -74,8 +74,8 @@ async fn only_the_operator_reads_the_bucket_and_its_endpoint() -> Result<()> {
     let hosted = Hosted::start(&[
         "high-availability.storageDir=s3://vault/eu",
         &endpoint,
-        "s3.access-key=a",
-        "s3.secret-key=b",
+        "s3.access-key=id-of-the-key",
+        "s3.secret-key=not-in-any-log",
     ])?;
     let user = hosted.tenant("acme").await?;
     let job = user

@@ -24,7 +24,9 @@ async fn upgrade_from(minor: usize) -> Result<Upgraded> {
 /// Each release has recorded all that the previous one did, and some more.
 async fn opens_stored_data(minor: usize) -> Result<()> {
     let cluster = upgrade_from(minor).await?;
-    savepoints::restore_rust_examples(&cluster).await?;
+    // The example q7 had other operators in release 0.1.
+    let queries: &[&str] = if minor == 1 { &["q5"] } else { &["q5", "q7"] };
+    savepoints::restore_rust_examples(&cluster, queries).await?;
     if minor >= 2 {
         hosted_data::has_the_tenant(&cluster).await?;
         savepoints::restore_python_and_javascript(&cluster).await?;

@@ -46,14 +46,14 @@ async fn finish(cluster: &Upgraded, name: &str, bundle: &Path, run: Run<'_>) -> 
 }
 
 /// Restores a count by key on the disk backend, and sliding and tumbling windows in memory.
-pub(super) async fn restore_rust_examples(cluster: &Upgraded) -> Result<()> {
+pub(super) async fn restore_rust_examples(cluster: &Upgraded, queries: &[&str]) -> Result<()> {
     let numbers = NUMBERS.to_string();
     let args = vec!["--rows", &numbers];
     let run = Run { args, options: vec![("state.backend.type", "disk")], ..Run::default() };
     finish(cluster, "tally", &repository::bundle("tally")?, run).await?;
     all_are_tallied("tally", NUMBERS)?;
 
-    for query in ["q5", "q7"] {
+    for &query in queries {
         // The input ends after the point at which any release was stopped.
         let args = vec!["--query", query, "--events", "6000000", "--events-per-second", "10000"];
         finish(cluster, query, &repository::bundle("nexmark")?, Run { args, parallelism: 2, ..Run::default() }).await?;
