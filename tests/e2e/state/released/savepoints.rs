@@ -32,7 +32,9 @@ fn expected(name: &str) -> PathBuf {
 
 /// Builds a new project below a folder, in which a recorded program replaces the file `target`.
 fn build(parent: &Path, language: &str, source: &str, target: &str) -> Result<PathBuf> {
-    let project = Project::new(parent, language, language)?;
+    // Go reserves the module name `go`.
+    let name = if language == "go" { "windows" } else { language };
+    let project = Project::new(parent, language, name)?;
     fs::copy(program(source), project.folder.join(target))?;
     project.build()
 }
