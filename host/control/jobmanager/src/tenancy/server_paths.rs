@@ -17,7 +17,7 @@ const TASK_MANAGER: &str = "/taskmanager-";
 /// How far a path is searched for that name.
 const PATH_BYTES_MAX: usize = 256;
 
-/// How the errors of the S3 library begin. They go on with the endpoint, the bucket and the server's response.
+/// How the errors of the S3 library begin. They continue with the endpoint, the bucket and the server's response.
 const S3_ERRORS: [&str; 4] = ["Generic S3 error", "The operation lacked ", "Object at location ", "Error performing "];
 
 /// Locations, longest first, and what one tenant reads in their place.
