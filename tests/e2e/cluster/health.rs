@@ -26,6 +26,10 @@ fn storage_on(s3: &S3Server) -> Vec<String> {
 }
 
 pub(super) fn standalone_on(bucket: &Bucket, folder: &std::path::Path) -> Result<Cluster> {
+    standalone_with(bucket, folder, &[])
+}
+
+pub(super) fn standalone_with(bucket: &Bucket, folder: &std::path::Path, further: &[&str]) -> Result<Cluster> {
     let endpoint = format!("-Ds3.endpoint={}", bucket.origin);
     let options = [
         "-Dhigh-availability.storageDir=s3://bucket/cluster",
@@ -33,7 +37,7 @@ pub(super) fn standalone_on(bucket: &Bucket, folder: &std::path::Path) -> Result
         "-Ds3.access-key=id-of-the-key",
         "-Ds3.secret-key=not-in-any-log",
     ];
-    Cluster::start(folder, &options)
+    Cluster::start(folder, &[&options, further].concat())
 }
 
 async fn wait_for_status(address: &str, text: &str) -> Result<String> {

@@ -1,17 +1,19 @@
 //! The metadata log decides which named jobs exist, whatever the storage does late or a backup lacks.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use millrace_client::Client;
 use millrace_client::api::{DeploymentName, DeploymentStatus};
 use millrace_test_http::{Bucket, BucketRequest, Trouble};
+use millrace_tests::access::Access;
 use millrace_tests::native_bundle::Pipe;
 use millrace_tests::process::run_to_end;
 use millrace_tests::processes::Processes;
-use millrace_tests::wait;
+use millrace_tests::{repository, wait};
 
-use super::health::standalone_on;
+use super::health::{standalone_on, standalone_with};
 
 fn millrace(address: &str, arguments: &[&str]) -> Result<()> {
     let (has_succeeded, output) = run_to_end(&[arguments, &["-m", address]].concat())?;
@@ -148,6 +150,46 @@ async fn a_stalled_deletion_of_revisions_holds_up_no_other_deployment() -> Resul
     wait::until("the deletion", async || Ok(bucket.requests().iter().any(deletes_revision).then_some(()))).await?;
 
     deploy(&address, folder.path(), "other", 1)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_import_keeps_histories_and_gives_a_purged_tenants_deployment_to_nobody() -> Result<()> {
+    let bucket = Bucket::start().await;
+    let folder = tempfile::tempdir()?;
+    // On the metadata of release 0.7, the files decide until the protocol version rises.
+    let archive = repository::root().join("tests/released/fe61cee2/mirror.tar.gz");
+    let unpacked =
+        Command::new("tar").current_dir(&folder).arg("-xzf").arg(archive).arg("data/metadata.redb").status()?;
+    ensure!(unpacked.success(), "the metadata cannot be unpacked");
+
+    let mut cluster = standalone_with(&bucket, folder.path(), &["-Dcluster.version.raise-delay=1h"])?;
+    let address = cluster.address();
+    for (name, version) in [("kept", 1), ("kept", 2), ("removed", 1)] {
+        deploy(&address, folder.path(), name, version)?;
+    }
+    millrace(&address, &["deployments", "remove", "removed"])?;
+    cluster.client.add_tenant("acme").await?;
+    let bundle = Pipe::IDLE.write(folder.path())?;
+    millrace(&address, &["deploy", "private", bundle.to_str().context("a path")?, "--tenant", "acme"])?;
+    cluster.kill()?;
+
+    const PRIVATE: &str = "/deployments.internal/private/";
+    let earlier = bucket.requests().len();
+    bucket.disturb_once("GET", PRIVATE, Trouble::Trickle);
+    let cluster = standalone_with(&bucket, folder.path(), &["-Dcluster.version.raise-delay=0s"])?;
+    let is_reading = || bucket.requests()[earlier..].iter().any(|request| request.is("GET", PRIVATE));
+    wait::until("the import to read the file", async || Ok(is_reading().then_some(()))).await?;
+    cluster.client.purge_tenant("acme").await?;
+    cluster.client.add_tenant("acme").await?;
+
+    // That takes longer than the slow response.
+    let revisions = || bucket.objects().into_keys().filter(|key| key.contains("/declarations/")).count();
+    wait::until("the replaced revisions to be deleted", async || Ok((revisions() == 1).then_some(()))).await?;
+    let acme = Access::default().of_tenant("acme").jobs(cluster.address().trim_start_matches("http://"))?;
+    assert_eq!(listed(&acme.client).await?, []);
+    wait_until_listed(&cluster.client, &[("kept", DeploymentStatus::Running, 2)]).await?;
+    assert_eq!(versions(&cluster.client, "kept").await?, [2, 1]);
+    Ok(())
 }
 
 #[tokio::test]
