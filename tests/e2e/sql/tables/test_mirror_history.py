@@ -1,4 +1,4 @@
-"""A stopped mirror outlasts the expiry of its jobs. A new leader first adopts those that were started as plain jobs."""
+"""A stopped mirror outlasts the expiry of its jobs. The leader first adopts those that were started as plain jobs."""
 
 import json
 import tarfile
@@ -42,7 +42,7 @@ def test_stopped_and_cancelled_mirrors_keep_their_positions_and_exclusions(postg
         Mirror(cluster.sql, "stopped").create(shop, stopped, EXCLUSION)
         Mirror(cluster.sql, "stopped").run("pause")
 
-        # This one is a plain job, which the next leader adopts while it runs.
+        # This one is a plain job, which the leader adopts while it runs.
         bundle = str(tmp_path / "mirror.mrb")
         Mirror(cluster.sql, "cancelled").create(shop, cancelled, EXCLUSION, "--sink=timeout=50s", "--bundle", bundle)
         cluster.command("run", "-d", "-Dexecution.checkpointing.interval=1 s", bundle)
@@ -50,7 +50,6 @@ def test_stopped_and_cancelled_mirrors_keep_their_positions_and_exclusions(postg
         until(lambda: psql(stopped, "TABLE t") + psql(cancelled, "TABLE t"), ["1", "1"])
         row_versions = [psql(copy, "SELECT xmin FROM t") for copy in [stopped, cancelled]]
 
-        cluster.restart()
         mirrors = [Mirror(cluster.sql, name) for name in ["stopped", "cancelled"]]
         until(lambda: mirrors[1].request("GET")[1].get("jobId"), cluster.job())
         assert mirrors[1].status()["definition"]["sink"] == {"timeout": "50s"}

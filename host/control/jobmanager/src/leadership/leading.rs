@@ -209,7 +209,7 @@ async fn services(
     let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger, writes);
     let is_new_cluster = cluster_version::is_new_cluster(&records.state());
     migrations::record_oldest_version(&records).await?;
-    let tenants_with_mirrors = migrations::postpone_expiry(&records);
+    migrations::postpone_expiry(&records);
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {
         stats: StatsStore::new(gateways.clone()),
@@ -286,7 +286,7 @@ async fn services(
 
     let services = Arc::new(Services::new(jobs, streams, files, readers));
     housekeeping::start(&services);
-    migrations::adopt_mirrors(&services, tenants_with_mirrors).await;
+    migrations::adopt_mirrors(&services).await;
     Ok(services)
 }
 

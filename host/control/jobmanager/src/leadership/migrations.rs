@@ -1,25 +1,31 @@
 //! Conversions at a leader's start, of what earlier releases have stored.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_metadata_core::Command;
 use millrace_types::{JobId, TenantId};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::error::DispatcherError;
 use crate::mirrors::adopting::unnamed_mirror_jobs;
 use crate::mirrors::service::TenantMirrors;
-use crate::named_jobs::service::TenantNamedJobs;
+use crate::named_jobs::service::NamedJobs;
 use crate::records::Records;
 use crate::scoped::Scoped;
 use crate::services::Services;
+use crate::tenancy::visits::Visits;
 
 /// How long a new leader waits for the adoption of mirrors before it serves clients anyway.
 const ADOPTION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The pause after a failed adoption, and between two checks whether an adopted job has ended.
-const ADOPTION_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the leader looks for plain jobs of mirrors that have begun or ended.
+const ADOPTION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The pause after a failed adoption.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Records this release's oldest protocol version in a new cluster, and after an offline upgrade that skips a release.
 /// Call this before any other write, because no other code expects an older version. It needs no delay: processes that
@@ -34,58 +40,69 @@ pub(super) async fn record_oldest_version(records: &Records) -> Result<(), Dispa
     Ok(())
 }
 
-/// Keeps the jobs of the tenants whose mirrors have to be adopted, and returns those tenants. Call this before any job
-/// can end, because that starts an expiry, and only a job's record knows what a stopped mirror excludes.
-pub(super) fn postpone_expiry(records: &Records) -> Vec<TenantId> {
+/// Keeps the jobs of the tenants whose mirrors have to be adopted. Call this before any job can end, because that starts
+/// an expiry, and only a job's record knows what a stopped mirror excludes.
+pub(super) fn postpone_expiry(records: &Records) {
     let state = records.state();
-    let has_mirrors = |tenant: &&TenantId| unnamed_mirror_jobs(&state, tenant).next().is_some();
-    let tenants: Vec<TenantId> = state.tenants().filter(has_mirrors).cloned().collect();
-    for tenant in &tenants {
+    for tenant in state.tenants().filter(|tenant| unnamed_mirror_jobs(&state, tenant).next().is_some()) {
         records.spare_jobs(tenant, state.jobs(tenant).map(|job| job.submission.id).collect());
     }
-    tenants
 }
 
-/// Adopts the mirrors that were started as plain jobs, and lets their tenants' jobs expire again.
-pub(super) async fn adopt_mirrors(services: &Services, tenants: Vec<TenantId>) {
-    let adoptions = tenants.into_iter().map(|tenant| {
-        let jobs = Scoped::read_only(&services.named_jobs, &tenant);
-        let records = services.jobs.records.clone();
-        tokio::spawn(async move {
-            // Old metadata could replace a mirror's settings with earlier ones.
-            records.ledger.compared_at_last().await;
-            let running = adopt(&jobs, &records, &tenant).await;
-            tokio::spawn(store_ends(jobs, records, tenant, running));
-        })
-    });
-    let _is_late = timeout(ADOPTION_TIMEOUT, futures::future::join_all(adoptions)).await;
+/// Starts to adopt the mirrors that run as plain jobs, and waits for those of earlier leaders.
+pub(super) async fn adopt_mirrors(services: &Services) {
+    let records = &services.jobs.records;
+    let (has_begun, mut beginning) = watch::channel(false);
+    tokio::spawn(keep_adopting(services.named_jobs.clone(), records.clone(), has_begun));
+
+    if records.state().tenants().any(|tenant| !plain_jobs(records, tenant).is_empty()) {
+        let _is_late = timeout(ADOPTION_TIMEOUT, beginning.wait_for(|has_begun| *has_begun)).await.is_err();
+    }
 }
 
-/// Tries until it succeeds or the tenure ends. Returns the adopted jobs that still run, which remain spared.
-async fn adopt(jobs: &TenantNamedJobs, records: &Records, tenant: &TenantId) -> BTreeSet<JobId> {
+/// Adopts a tenant's mirrors whenever one of their plain jobs begins or ends. Such a job does not name its declaration,
+/// so nothing else would store the position at which it ends.
+async fn keep_adopting(named_jobs: Arc<NamedJobs>, records: Records, has_begun: watch::Sender<bool>) {
+    // Old metadata could replace a mirror's settings with earlier ones.
+    records.ledger.compared_at_last().await;
+
+    let mut visits = Visits::default();
+    let mut adopted = BTreeMap::<TenantId, PlainJobs>::new();
     loop {
-        let running = running_jobs(records, tenant);
-        let adopting = jobs.detached(|jobs| async move { TenantMirrors::new(jobs).adopt_mirrors().await });
-        let Err(error) = adopting.await else {
-            records.spare_jobs(tenant, running.clone());
-            return running;
-        };
-        tracing::warn!(%tenant, %error, "a mirror could not be adopted, so its tenant's ended jobs do not expire yet");
-        sleep(ADOPTION_INTERVAL).await;
-    }
-}
-
-/// An adopted job does not name its declaration, so nothing else would store the position at which it ends.
-async fn store_ends(jobs: TenantNamedJobs, records: Records, tenant: TenantId, mut running: BTreeSet<JobId>) {
-    while !running.is_empty() {
-        sleep(ADOPTION_INTERVAL).await;
-        if running != running_jobs(&records, &tenant) {
-            running = adopt(&jobs, &records, &tenant).await;
+        for tenant in visits.take(&records.state()) {
+            let jobs = plain_jobs(&records, &tenant);
+            if adopted.remove(&tenant).unwrap_or_default() != jobs
+                && let Err(error) = adopt(&named_jobs, &records, &tenant, &jobs).await
+            {
+                tracing::warn!(%tenant, %error, "a mirror could not be adopted, so its tenant's ended jobs do not expire yet");
+                visits.again_in(&tenant, RETRY_DELAY);
+            } else if !jobs.is_empty() {
+                adopted.insert(tenant, jobs);
+            }
         }
+        has_begun.send_replace(true);
+        sleep(ADOPTION_INTERVAL).await;
     }
 }
 
-fn running_jobs(records: &Records, tenant: &TenantId) -> BTreeSet<JobId> {
-    let state = records.state();
-    unnamed_mirror_jobs(&state, tenant).filter(|job| !job.status.is_terminal()).map(|job| job.submission.id).collect()
+/// Afterwards, only the jobs that still run are kept from expiring.
+async fn adopt(
+    named_jobs: &Arc<NamedJobs>,
+    records: &Records,
+    tenant: &TenantId,
+    jobs: &PlainJobs,
+) -> Result<(), DispatcherError> {
+    records.spare_jobs(tenant, records.state().jobs(tenant).map(|job| job.submission.id).collect());
+    let named_jobs = Scoped::read_only(named_jobs, tenant);
+    named_jobs.detached(|named_jobs| async move { TenantMirrors::new(named_jobs).adopt_mirrors().await }).await?;
+
+    records.spare_jobs(tenant, jobs.iter().filter(|(_, has_ended)| !**has_ended).map(|(job, _)| *job).collect());
+    Ok(())
+}
+
+/// The plain jobs of a tenant's mirrors, and whether each has ended.
+type PlainJobs = BTreeMap<JobId, bool>;
+
+fn plain_jobs(records: &Records, tenant: &TenantId) -> PlainJobs {
+    unnamed_mirror_jobs(&records.state(), tenant).map(|job| (job.submission.id, job.status.is_terminal())).collect()
 }
